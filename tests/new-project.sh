@@ -144,7 +144,7 @@ imported_ansible_project() {
 from_git() {
     git -C source branch team/stable
     local source=(--git "file://$place/source" --branch team/stable) arguments
-    # The second command, that of Getting started, replaces `mesos-iac` and keeps the agent.
+    # The second command, that of Getting started, replaces `mesos-iac`.
     for arguments in 'mesos-iac --no-default-features --features new' 'mesos-iac-new --example mesos-iac'; do
         # shellcheck disable=SC2086
         install_program "${source[@]}" $arguments
@@ -158,8 +158,6 @@ from_git() {
     commit source
     try_projects git "git = \"file://$place/source\", branch = \"team/stable\""
     [ "$(grep -c "#$installed" Cargo.lock)" = 4 ]
-    # The project uploads the installed agent only if both have the same sources.
-    diff <(source_digests "$CARGO_TARGET_DIR/debug/lab") <(source_digests "$CARGO_HOME/bin/mesos-iac-agent")
 }
 
 # Runs the step of the generated workflow that reviews a pull request.

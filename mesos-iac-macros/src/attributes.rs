@@ -613,7 +613,7 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
     let note = spec.deprecation.map(deprecation_note).into_iter();
     let check = matches!(spec.default, Some(DefaultValue::Fallible(_)))
         .then(|| quote!(.checked(|| #ident::#key.default_error())));
-    quote! {
+    crate::unless_agent(quote! {
         ::mesos_iac::__private::inventory::submit! {
             #new(
                 #name,
@@ -623,7 +623,7 @@ fn generate_registration(ident: &Ident, spec: &AttributeSpec<'_>) -> TokenStream
                 #location,
             ) #check #computed #shared #former #(.deprecated(#note))*
         }
-    }
+    })
 }
 
 /// Generates a stub impl for a struct whose derive has failed. Without the stub, code that uses the attributes would

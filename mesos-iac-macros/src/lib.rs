@@ -80,6 +80,22 @@ pub fn template(input: TokenStream) -> TokenStream {
     quote!({ #errors #tokens }).into()
 }
 
+/// Expands to its input, except in a build of the agent. This macro is internal to mesos-iac.
+#[doc(hidden)]
+#[proc_macro]
+pub fn omit_from_agent(input: TokenStream) -> TokenStream {
+    unless_agent(input.into()).into()
+}
+
+/// Drops a registration in a build of the agent. The linker would keep it, with the strings of the definition that it
+/// reaches.
+fn unless_agent(registration: proc_macro2::TokenStream) -> proc_macro2::TokenStream {
+    match std::env::var_os("MESOS_IAC_BUILDS_AGENT") {
+        Some(_) => proc_macro2::TokenStream::new(),
+        None => registration,
+    }
+}
+
 /// Expands to a digest of the agent's source files in the calling crate, as a `&'static str`.
 /// This macro is internal to mesos-iac.
 #[doc(hidden)]

@@ -21,7 +21,16 @@ impl Declares for Recorded {
         let config = cx.add(file("/etc/release").content(release.clone()).mode(0o644));
         let cron = cx.add(package("cron"));
         cx.add(service("cron").running().after(cron).restart_on(config));
-        match cx.get(Settings::CASE)?.as_str() {
+        let case = cx.get(Settings::CASE)?;
+        if ["risky-pause", "replaced-secret"].contains(&case.as_str()) {
+            // The host arms its revert before it changes what a login reads.
+            cx.add(
+                file("/etc/profile.d/release")
+                    .content(format!("{case} {release}"))
+                    .before(config),
+            );
+        }
+        match case.as_str() {
             "secret" if cx.host().name().as_str() == "web-1" => {
                 cx.add(file("/etc/token").content(Secret::from_env("HISTORY_TOKEN")));
             }
@@ -35,7 +44,7 @@ impl Declares for Recorded {
                 cx.add(kill.name("kill").refresh_only().rerun_on(token));
             }
             // The step ends when the test removes the file, which holds the process ID of the agent.
-            "pause" => {
+            "pause" | "risky-pause" => {
                 let script =
                     "echo $PPID >/run/paused; for i in $(seq 600); do test -e /run/paused || break; sleep 0.1; done";
                 cx.add(

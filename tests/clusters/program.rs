@@ -37,6 +37,7 @@ mod servers;
 mod shop;
 mod simulated_pull;
 mod storage_profiles_before;
+mod strandings;
 mod unmanaged;
 mod unplaceable;
 mod variables;
@@ -88,6 +89,7 @@ fn selected_cluster() -> Result<Cluster> {
         "simulated_crowd" => simulated_pull::with_workers(30),
         "simulated_pull" => simulated_pull::cluster(),
         "storage_profiles_before" => storage_profiles_before::cluster(),
+        "strandings" => strandings::cluster(),
         "unmanaged" => unmanaged::cluster(),
         "unplaceable" => unplaceable::cluster(),
         "variables" => variables::cluster(),

@@ -54,8 +54,7 @@ struct Helpful;
 #[role(name = "fragment")]
 #[resource(directory(format!("/etc/nginx/conf.d/{}", self.0)))]
 #[resource(config = file(format!("/etc/nginx/conf.d/{}/site", self.0)).content(self.1))]
-#[resource(nginx = service("nginx").running().restart_on(config))]
-#[resource(safeguard("fragment-restart").restores_files().before(nginx))]
+#[resource(service("nginx").running().restart_on(config))]
 struct Fragment(&'static str, &'static str);
 
 /// A tree that nginx watches, and a watched file with an owner of its own.

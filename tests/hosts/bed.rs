@@ -246,6 +246,7 @@ impl Bed {
             .env_clear()
             .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin")
             .env("HOME", self.scratch.path())
+            .env("MESOS_IAC_AGENT", crate::builds::agent())
             .current_dir(self.scratch.path());
         command
             .stdin(Stdio::null())

@@ -10,8 +10,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 /// Greeting that is compiled into the definition `lab` of [`edited_clusters`].
 pub(crate) const EDITED_GREETING: &str = "edited";
 
-/// Returns a copy of an example program without its symbols. A smaller file speeds up the tests: each run hashes the
-/// program, and uploads it to the hosts unless `cargo agent` has built a separate agent.
+/// Returns a copy of an example program without its symbols. The copy stays while Cargo builds variants.
 pub(crate) fn example(name: &str) -> PathBuf {
     static STRIPPED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let program = example_program_path(name);
@@ -95,6 +94,7 @@ pub(crate) fn build(command: &mut Command) -> PathBuf {
 pub(crate) struct Release {
     pub(crate) clusters: PathBuf,
     pub(crate) agent: PathBuf,
+    checkout: PathBuf,
 }
 
 /// Returns the last release, or the commit in the variable `UPGRADE_FROM`.
@@ -123,16 +123,37 @@ fn build_release(commit: &str) -> Release {
     unpack.args(["-o", "pipefail", "-c", r#"git archive "$0" | tar -x -C "$1""#, commit]);
     let status = unpack.arg(&checkout).current_dir(repository()).status().unwrap();
     assert!(status.success(), "missing commit {commit}; run `git fetch --unshallow`");
-    let build_there = |command: &mut Command| {
-        build(
-            command
-                .current_dir(&checkout)
-                .env("CARGO_INCREMENTAL", "0")
-                .env("CARGO_TARGET_DIR", checkout.join("target")),
-        )
-    };
     Release {
-        clusters: strip(&build_there(cargo("build").args(["--example", "clusters"])), "stripped"),
-        agent: build_there(cargo("build").args(agent_options)),
+        clusters: strip(
+            &build_in(&checkout, cargo("build").args(["--example", "clusters"])),
+            "stripped",
+        ),
+        agent: build_in(&checkout, cargo("build").args(agent_options)),
+        checkout,
     }
+}
+
+fn build_in(checkout: &Path, command: &mut Command) -> PathBuf {
+    let target = checkout.join("target");
+    build(
+        command
+            .current_dir(checkout)
+            .env("CARGO_INCREMENTAL", "0")
+            .env("CARGO_TARGET_DIR", target),
+    )
+}
+
+/// Builds today's definition `tests/clusters/NAME.rs` with [`earlier_release`].
+pub(crate) fn definition_with_earlier_release(name: &str) -> PathBuf {
+    let (checkout, source) = (
+        &earlier_release().checkout,
+        repository().join(format!("tests/clusters/{name}.rs")),
+    );
+    let main = "\nfn main() -> std::process::ExitCode { mesos_iac::main(cluster) }\n";
+    std::fs::write(
+        checkout.join(format!("examples/{name}.rs")),
+        std::fs::read_to_string(source).unwrap() + main,
+    )
+    .unwrap();
+    build_in(checkout, cargo("build").args(["--example", name]))
 }

@@ -1,7 +1,6 @@
 //! Groups of tests that share hosts.
 
 use crate::bed::{Bed, ImageMaker};
-use crate::builds;
 
 /// Function of a test. It receives the hosts of its group, and fails by panicking.
 pub(crate) type TestFunction = Box<dyn Fn(&Bed) + Send + Sync>;
@@ -78,13 +77,6 @@ impl Group {
     pub(crate) fn with_images(mut self, image_of: ImageMaker) -> Self {
         self.image_of = Some(image_of);
         self
-    }
-
-    /// Builds the static agent first. Other groups use it only if it is up to date, because the build takes minutes.
-    pub(crate) fn needs_agent(self) -> Self {
-        self.prepare(|| {
-            builds::agent();
-        })
     }
 
     /// Marks a group whose tests depend on timeouts. Such groups start after all other groups have ended.

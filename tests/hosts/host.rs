@@ -1,7 +1,6 @@
 //! A test host, with helpers that plan and apply test definitions on it.
 
 use crate::bed::Bed;
-use crate::builds;
 use crate::group::Group;
 use crate::program::{FinishedRun, Program, Report};
 use crate::testbed::host_name;
@@ -63,14 +62,6 @@ impl<'b> Host<'b> {
         let program = self.program.clone().with_env_var(name, value);
         Self {
             program,
-            ..self.clone()
-        }
-    }
-
-    /// Returns this host with a program that uploads the static agent. The group must have [`Group::needs_agent`].
-    pub(crate) fn with_static_agent(&self) -> Self {
-        Self {
-            program: self.program.clone().with_agent(builds::agent()),
             ..self.clone()
         }
     }

@@ -36,6 +36,7 @@ mod rolling;
 mod runner;
 mod runs;
 mod servers;
+mod strandings;
 #[expect(dead_code, reason = "the tests in `it` use the rest")]
 #[path = "../it/support.rs"]
 mod support;
@@ -53,6 +54,7 @@ const AREAS: &[runner::Area] = &[
     ("kernel", kernel::groups),
     ("pull", pull::groups),
     ("servers", servers::groups),
+    ("strandings", strandings::groups),
     ("adopt", adopt::groups),
     ("examples", examples::groups),
     ("rolling", rolling::groups),

@@ -22,6 +22,8 @@ pub(crate) struct Program<'b> {
     pub(crate) file: PathBuf,
     options: Vec<String>,
     agent: Option<PathBuf>,
+    /// True if the program must find its own agent.
+    lacks_agent: bool,
     directory: Option<PathBuf>,
     known_hosts: PathBuf,
     /// Private key to log in with.
@@ -46,6 +48,7 @@ impl<'b> Program<'b> {
             file: file.to_owned(),
             options: Vec::new(),
             agent: None,
+            lacks_agent: false,
             directory: None,
             known_hosts: bed.known_hosts().to_owned(),
             identity: bed.private_key_path().into(),
@@ -93,15 +96,15 @@ impl<'b> Program<'b> {
         self
     }
 
-    /// Sets the addresses of all hosts of the group, and the statically linked agent.
-    pub(crate) fn with_hosts_and_agent(self) -> Self {
+    /// Sets the addresses of all hosts of the group.
+    pub(crate) fn with_hosts(self) -> Self {
         let inputs = self.bed.inputs_file();
-        self.with_options(["--inputs", &inputs]).with_agent(builds::agent())
+        self.with_options(["--inputs", &inputs])
     }
 
-    /// Unsets the separate agent executable, so that the program uploads itself as the agent.
+    /// Hides the static agent from the program.
     pub(crate) fn without_agent(mut self) -> Self {
-        self.agent = None;
+        (self.agent, self.lacks_agent) = (None, true);
         self
     }
 
@@ -140,6 +143,9 @@ impl<'b> Program<'b> {
             && uses_ssh
         {
             command.arg("--agent").arg(agent);
+        }
+        if self.lacks_agent {
+            command.env_remove("MESOS_IAC_AGENT");
         }
         command
             .args(arguments)

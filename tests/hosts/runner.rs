@@ -104,6 +104,7 @@ fn prepare(jobs: &[Job]) -> Result<bed::Cleanup> {
     }
     eprintln!("hosts: building the programs and tools that the tests need");
     crate::support::example_program_path("clusters");
+    crate::builds::agent();
     for step in jobs.iter().flat_map(|job| &job.group.preparations) {
         step();
     }

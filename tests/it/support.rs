@@ -105,8 +105,8 @@ impl Lab {
             .current_dir(self.directory.path())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        // On macOS, the program does not select itself as the agent. The help would print this variable.
-        if IS_PORTABLE && !arguments.iter().any(|word| word.ends_with("help") || *word == "-h") {
+        // The program would link an agent. The help would print this variable.
+        if !arguments.iter().any(|word| word.ends_with("help") || *word == "-h") {
             command.env("MESOS_IAC_AGENT", &self.program);
         }
         change(&mut command);

@@ -22,9 +22,9 @@ use source::TemplateArg;
 /// the template may use. The generated code requires a constant `SOURCE` in scope.
 fn generate_registration(template: &TemplateArg, fields: &TokenStream) -> TokenStream {
     let location = quote_spanned!(template.span()=> file: ::core::file!(), line: ::core::line!());
-    quote! {
+    crate::unless_agent(quote! {
         ::mesos_iac::__private::inventory::submit! {
             ::mesos_iac::TemplateRegistration { source: SOURCE, fields: #fields, #location }
         }
-    }
+    })
 }

@@ -1,20 +1,13 @@
-//! Entry point of the agent. The agent is either the standalone `mesos-iac-agent` or a user's cluster program. Both act
-//! as the agent if their first argument is an agent command, such as `agent` or `guard`.
+//! Entry point of the agent.
 
 use crate::agent::{Machinery, TRACE_VARIABLE, revert_at_boot, revert_unless_confirmed, serve};
-#[cfg(feature = "controller")]
-use crate::collect::CollectTree as _;
-use crate::model::{Facts, ReadSystem as _, System, SystemError, registry};
+use crate::model::{Control, Facts, ReadSystem as _, System, SystemError, registry};
 use crate::pull::client;
 use crate::state::STATE_DIRECTORY;
-use crate::system::local::{LocalSystem, disable_core_dumps};
+use crate::system::local::{LocalSystem, disable_core_dumps, obey_stops};
 use crate::words::{SecretSource, SecretText, visible};
 use std::collections::BTreeMap;
-#[cfg(feature = "controller")]
-use std::collections::hash_map::DefaultHasher;
 use std::ffi::OsString;
-#[cfg(feature = "controller")]
-use std::hash::{Hash as _, Hasher as _};
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
@@ -61,30 +54,6 @@ pub(crate) fn source_digests() -> Vec<&'static str> {
     inventory::iter::<LibrarySource>()
         .map(|library| library.digest)
         .collect()
-}
-
-/// Returns a digest of the source code of all libraries that make up the agent. Returns `None` if a crate adds a
-/// resource kind or agent command but registers no [`LibrarySource`], because the digest would miss changes to that
-/// crate.
-#[cfg(feature = "controller")]
-pub(crate) fn agent_code_digest() -> Option<u64> {
-    let libraries: BTreeMap<&str, &str> = inventory::iter::<LibrarySource>()
-        .map(|library| (library.name, library.digest))
-        .collect_tree();
-    let commands = inventory::iter::<AgentCommand>().map(|command| command.module);
-    let mut items = registry::kind_type_names().chain(commands);
-    let is_known = |path: &str| path.split("::").next().is_some_and(|name| libraries.contains_key(name));
-    if !items.all(is_known) {
-        return None;
-    }
-    let mut hasher = DefaultHasher::new();
-    let build = (
-        cfg!(debug_assertions),
-        cfg!(target_feature = "crt-static"),
-        std::env::consts::ARCH,
-    );
-    (libraries, registry::kinds(), build).hash(&mut hasher);
-    Some(hasher.finish())
 }
 
 /// Adds an [`AgentCommand`] to every agent that links the calling crate.
@@ -234,6 +203,10 @@ impl Machinery for LocalMachine {
 
     fn system(&self, secrets: BTreeMap<SecretSource, SecretText>) -> Result<Box<dyn System>, SystemError> {
         Ok(Box::new(LocalSystem::new()?.with_secrets(secrets)))
+    }
+
+    fn obey(&self, control: &Control) {
+        obey_stops(control);
     }
 
     fn state_directory(&self) -> Option<&Path> {

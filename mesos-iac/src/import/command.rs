@@ -88,15 +88,14 @@ fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
         }
         ImportCommand::Files(import) => import,
     };
-    let mut remarks = String::new();
-    let conversion = convert(import, &cx, &mut remarks)?;
+    let conversion = convert(import, &cx)?;
     let mut output = CommandOutput::new(match cx.wants_json() {
         true => format!("{}\n", serde_json::json!(conversion)),
         false => conversion.program.clone(),
     });
     let todos = conversion.todos.len() + conversion.errors.len();
     output.remarks = format!(
-        "{remarks}import: {}, {todos} to do; see the first comment of the program\n",
+        "import: {}, {todos} to do; see the first comment of the program\n",
         conversion.summary()
     );
     if !conversion.is_complete() {
@@ -105,10 +104,10 @@ fn run(cx: CommandCx<'_>) -> Result<CommandOutput, CommandError> {
     Ok(output)
 }
 
-fn convert(import: FileImport, cx: &CommandCx<'_>, remarks: &mut String) -> Result<Conversion, CommandError> {
+fn convert(import: FileImport, cx: &CommandCx<'_>) -> Result<Conversion, CommandError> {
     Ok(match import {
-        FileImport::Stacki { files, release } => stacki::convert(&read_source_files(&files, remarks)?, release)?,
-        FileImport::Bde { files } => bde::convert(&read_source_files(&files, remarks)?)?,
+        FileImport::Stacki { files, release } => stacki::convert(&read_source_files(&files)?, release)?,
+        FileImport::Bde { files } => bde::convert(&read_source_files(&files)?)?,
         FileImport::Ansible { inventory, .. } => ansible::convert(&ansible::read(inventory)?),
         FileImport::Marathon {
             sources,
@@ -124,7 +123,7 @@ fn convert(import: FileImport, cx: &CommandCx<'_>, remarks: &mut String) -> Resu
                     marathon::convert_server(url, credentials.as_ref())?
                 }
                 files if !has_url && credentials_from.is_none() => {
-                    marathon::convert(&read_source_files(files, remarks)?, marathon_version)?
+                    marathon::convert(&read_source_files(files)?, marathon_version)?
                 }
                 _ => {
                     let error = CommandError::usage("invalid arguments: expected either files or one URL");
@@ -143,7 +142,7 @@ fn parse_secret_source(text: &str) -> Result<SecretSource, CommandError> {
         .map_err(|_| CommandError::usage("invalid `--credentials-from`: expected `env:VARIABLE` or `file:PATH`"))
 }
 
-fn read_source_files(paths: &[String], remarks: &mut String) -> Result<Vec<SourceFile>, CommandError> {
+fn read_source_files(paths: &[String]) -> Result<Vec<SourceFile>, CommandError> {
     let read = |path: &String| {
         let error = |reason: String| {
             CommandError::usage(format!("cannot read {path}: {reason}")).hint("pass the path of a text file in UTF-8")
@@ -153,13 +152,10 @@ fn read_source_files(paths: &[String], remarks: &mut String) -> Result<Vec<Sourc
         let length = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
         match length.map_err(|reason| error(reason.to_string()))? as u64 > limit {
             true => Err(error(format!("expected at most {MAX_FILE_MIB} MiB"))),
-            false => {
-                let (text, guessed) = super::decode_text(&bytes);
-                remarks.extend(guessed.map(|line| {
-                    format!("warning: {path}:{line}: the file is not UTF-8, so it is read as Windows-1252\n")
-                }));
-                Ok(SourceFile::new(path, &text))
-            }
+            false => Ok(SourceFile::new(
+                path,
+                &super::decode_text(&bytes).map_err(|reason| error(reason.to_string()))?,
+            )),
         }
     };
     paths.iter().map(read).collect()

@@ -164,7 +164,6 @@ impl Declares for App {
 
         cx.add(
             safeguard(format!("app-restart/{name}"))
-                .restores_files()
                 .keeps_dependencies()
                 .before(running),
         );

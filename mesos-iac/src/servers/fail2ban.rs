@@ -100,7 +100,7 @@ impl Declares for Fail2ban {
                 .before(base),
         );
         let test = "fail2ban-client --test 2>&1 | grep -E 'ERROR|^OK' | head -n 3 | tee /dev/stderr | grep -q ^OK";
-        cx.add(safeguard("fail2ban-restart").script(test).restores_files().before(unit));
+        cx.add(safeguard("fail2ban-restart").script(test).tests_files().before(unit));
         let jails = safeguard("fail2ban-jails")
             .script(include_str!("safeguards/fail2ban-jails.sh"))
             .arguments([CONFIG]);

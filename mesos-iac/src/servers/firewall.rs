@@ -63,7 +63,6 @@ impl Declares for Firewall {
         } = cx.attributes()?;
         let covers_containers = cx.has_role::<DockerHost>();
         rules.iter().try_for_each(|rule| check_line("rule", rule).map(drop))?;
-        let source = source_safeguard(&ports, &clients, &rules)?;
         let mut open = BTreeSet::new();
         for port in &ports {
             let own = rules_for(&port.clone().checked()?, &clients)?;
@@ -79,7 +78,7 @@ impl Declares for Firewall {
             covers_containers,
         });
         let table = cx.add(table.after((nftables, listening)));
-        for question in source.into_iter().chain(moved) {
+        if let Some(question) = moved {
             cx.add(question.before(table));
         }
         let mut last = Vec::new();
@@ -144,34 +143,6 @@ fn rules_for(port: &Port, clients: &Clients<'_, '_>) -> Result<Vec<String>> {
         rules.push(rule(&format!("{} saddr {address}/{length} ", version(&address))));
     }
     Ok(rules)
-}
-
-/// Returns the safeguard for the address from which the run logs in, unless SSH is open for all addresses.
-fn source_safeguard(
-    ports: &[Port],
-    clients: &Clients<'_, '_>,
-    rules: &[String],
-) -> Result<Option<crate::SafeguardBuilder>> {
-    let mut networks = Vec::new();
-    for port in ports.iter().filter(|port| port.service() == ssh::SERVICE) {
-        if port.is_public {
-            return Ok(None);
-        }
-        networks.extend(clients.addresses(port)?.iter().map(|address| format!("{address}/128")));
-        for network in &port.networks {
-            let (address, length) = parse_network(network)?;
-            networks.push(format!("{address}/{length}"));
-        }
-    }
-
-    let script = concat!(
-        include_str!("safeguards/ssh-session.sh"),
-        include_str!("safeguards/ssh-source.sh")
-    );
-    let source = safeguard("firewall-login").script(script).arguments(networks);
-    // A rule of the user may admit the address.
-    let may_admit = rules.iter().any(|rule| rule.contains("accept"));
-    Ok(Some(if may_admit { source.only_warns() } else { source }))
 }
 
 /// Returns the safeguard for the clients of a database that moves away, if another host has a database.

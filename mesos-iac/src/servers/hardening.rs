@@ -55,7 +55,7 @@ pub struct StrictSettings {
 ///
 /// SSH then offers only modern algorithms, allows three attempts, and forwards no connections. Other users cannot enter the
 /// home of an [`Account`](super::Account) below `/home`. Services restart after a security update of their libraries, and the daemons of
-/// Prometheus run in a sandbox. Apply the role with `--confirm`.
+/// Prometheus run in a sandbox.
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "strict-hardening")]
 pub struct StrictHardening;

@@ -83,7 +83,7 @@ impl Declares for MariaDb {
         cx.add(
             safeguard("mariadb-restart")
                 .script(include_str!("safeguards/mariadb-directory.sh"))
-                .restores_files()
+                .tests_files()
                 .keeps_dependencies()
                 .before(unit),
         );

@@ -226,12 +226,7 @@ impl Declares for Nginx {
             let enabled = safeguard("nginx-sites").script(include_str!("safeguards/nginx-sites.sh"));
             cx.add(enabled.only_on_takeover().before(config));
         }
-        cx.add(
-            safeguard("nginx-reload")
-                .restores_files()
-                .keeps_dependencies()
-                .before(unit),
-        );
+        cx.add(safeguard("nginx-reload").keeps_dependencies().before(unit));
         Ok(())
     }
 }

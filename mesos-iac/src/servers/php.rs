@@ -249,11 +249,6 @@ impl Declares for PhpPool {
         declare_restart_after_update(cx, &version);
         self.environment
             .guard_databases(cx, &served.unit(), &format!("/etc/php-pools/{name}.env"), variables)?;
-        cx.add(
-            safeguard(format!("php-restart/{name}"))
-                .restores_files()
-                .before(running),
-        );
         cx.add(drop_in_safeguard(&served.unit()).after(running));
         self.guard_settings(cx, &program, running);
         Ok(())

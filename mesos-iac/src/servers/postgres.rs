@@ -233,7 +233,7 @@ impl Declares for Postgres {
         cx.add(
             layout
                 .query("postgres-restart", HARMFUL_SETTINGS, "")
-                .restores_files()
+                .tests_files()
                 .keeps_dependencies()
                 .before(unit),
         );

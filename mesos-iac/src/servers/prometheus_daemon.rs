@@ -110,7 +110,6 @@ impl Daemon {
         // The unit of the package could have a shorter retention, or a wider address.
         cx.add(
             safeguard(format!("restart/{name}"))
-                .restores_files()
                 .keeps_dependencies()
                 .before(running),
         );

@@ -220,7 +220,7 @@ impl Declares for Redis {
             .arguments([CONFIG, &public_text]);
         cx.add(planned.only_warns().before(config));
         let restart = safeguard("redis-restart").script(keeps_keys).arguments([CONFIG]);
-        cx.add(restart.restores_files().keeps_dependencies().before(unit));
+        cx.add(restart.tests_files().keeps_dependencies().before(unit));
         let settings = include_str!("safeguards/redis-settings.sh");
         cx.add(
             safeguard("redis-settings")

@@ -50,7 +50,6 @@ pub struct SshSettings {
 /// Ensures that the SSH server accepts only keys; see [`SshSettings`]. Needs OpenSSH 8.7 or later.
 ///
 /// The settings are in `/etc/ssh/sshd_config.d/00-hardening.conf`, so they override later files in that directory.
-/// Apply changes with `--confirm`, which reverts them if a new login fails.
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "ssh-hardening")]
 pub struct SshHardening;
@@ -115,7 +114,7 @@ impl Declares for SshHardening {
         }
         let server = cx.add(package("openssh-server"));
         let text = settings.render()?;
-        let config = file(CONFIG).content(text.clone());
+        let config = file(CONFIG).content(text);
         let config = cx.add(
             config
                 .mode(0o600)
@@ -131,28 +130,10 @@ impl Declares for SshHardening {
         let unit = cx.add(unit.restart_on((config, include)).immediately());
         cx.add(settings.assertion_of_effect().after((unit, config, include)));
 
-        let works = concat!(
-            include_str!("safeguards/ssh-session.sh"),
-            include_str!("safeguards/ssh-login.sh")
-        );
-        let works = sshd_safeguard("ssh-login", works).arguments([CONFIG, &text]);
-        cx.add(works.arguments(cx.login()).before(config));
-        if settings.ports.is_empty() && settings.option("ListenAddress").is_none() {
-            let stays = sshd_safeguard("ssh-port", include_str!("safeguards/ssh-port.sh")).arguments([CONFIG]);
-            cx.add(
-                stays
-                    .arguments(cx.ssh_port().map(|port| port.to_string()))
-                    .before(config),
-            );
-        }
-        let restart = safeguard("ssh-restart").restores_files();
         // Without the role's file, the server would leave the ports that people and firewalls know.
-        let restart = if settings.ports.is_empty() {
-            restart
-        } else {
-            restart.keeps_dependencies()
-        };
-        cx.add(restart.before(unit));
+        if !settings.ports.is_empty() {
+            cx.add(safeguard("ssh-restart").keeps_dependencies().before(unit));
+        }
         let server =
             sshd_safeguard("ssh-server", include_str!("safeguards/ssh-server.sh")).arguments([name, CONFIG, login]);
         cx.add(server.after(unit));

@@ -87,7 +87,7 @@ impl Declares for TimeSync {
             .script(include_str!("safeguards/time-server.sh"))
             .arguments(names);
 
-        let other = is_debian(cx)?.then(|| cx.add(package("systemd-timesyncd").absent()));
+        let other = is_debian(cx)?.then(|| cx.add(package("systemd-timesyncd").replaced()));
         let chrony = cx.add(package("chrony").after(other));
         let config = file("/etc/chrony/chrony.conf").named_on(Family::RedHat, "/etc/chrony.conf");
         let config = config.content(ChronyConf {
@@ -113,7 +113,6 @@ impl Declares for TimeSync {
                 .only_warns()
                 .before(config),
         );
-        cx.add(safeguard("time-restart").restores_files().before(unit));
         cx.add(in_force.after(unit));
         Ok(())
     }

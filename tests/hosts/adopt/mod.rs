@@ -23,7 +23,7 @@ pub(crate) fn groups() -> Vec<Group> {
         .map(|(name, hosts, tests)| CASES.group(name, hosts, tests));
     let ansible = std::env::var_os(old_servers::ROLES_VARIABLE);
     let old = old.chain(ansible.map(|_| CASES.group("ansible", &["old:servers12"], old_servers::ANSIBLE_TESTS)));
-    let mut groups: Vec<Group> = old.map(|group| group.needs_agent().prepare(project::prepare)).collect();
+    let mut groups: Vec<Group> = old.map(|group| group.prepare(project::prepare)).collect();
     groups.extend([
         CASES
             .group("reports", &["web-1", "web-2"], reports::TESTS)

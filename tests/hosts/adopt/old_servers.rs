@@ -133,7 +133,7 @@ pub(super) const ANSIBLE_TESTS: &[Test] = &[("host_of_ansible_is_imported", |hos
 
 fn program<'b>(host: &Host<'b>) -> Program<'b> {
     let labs = host.bed.path("labs");
-    let program = host.with_static_agent().program("nothing");
+    let program = host.program("nothing");
     program.with_env_var("MESOS_IAC_LAB_DIR", labs.to_str().unwrap())
 }
 
@@ -196,12 +196,10 @@ fn file_from_before_its_package_is_found(host: &Host<'_>) {
 
 fn command_imports_without_another_agent(host: &Host<'_>) {
     host.sh("sleep 2; echo 'workers 7' >/etc/shop.conf");
-    // In the build directory, the command would find the static agent.
-    let installed = host.bed.path("mesos-iac");
-    std::fs::copy(command_program(), &installed).unwrap();
-
     let (address, library) = (host.bed.address(host.name), repository().to_str().unwrap());
-    Program::new(host.bed, &installed).run(&["import", "hosts", address, "--into", "shop", "--path", library], 0);
+    Program::new(host.bed, &command_program())
+        .without_agent()
+        .run(&["import", "hosts", address, "--into", "shop", "--path", library], 0);
 
     let mut search = std::process::Command::new("grep");
     search.args(["-rq", "workers 7"]).arg(host.bed.path("shop"));

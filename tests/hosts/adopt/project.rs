@@ -126,7 +126,7 @@ impl<'b> Project<'b> {
                 .chain(options.iter().copied()),
         );
         words.extend(["--recipient", recipient.trim()].into_iter().filter(|_| has_recipient));
-        let importer = Program::cluster(bed, "unmanaged").with_agent(builds::agent());
+        let importer = Program::cluster(bed, "unmanaged");
         let importer = importer.with_env_var("MESOS_IAC_LAB_DIR", bed.path("labs").to_str().unwrap());
         let ran = with_tools(importer).start(&words).wait().expect_one_of(&[0, 3]);
         let report: Value = serde_json::from_str(&ran.stdout).unwrap();
@@ -150,9 +150,7 @@ impl<'b> Project<'b> {
             String::from_utf8_lossy(&found.stdout)
         );
         assert!(cargo_in(&directory, "fmt").arg("--check").status().unwrap().success());
-        let program = Program::new(bed, &build(&directory))
-            .with_agent(builds::agent())
-            .in_directory(&directory);
+        let program = Program::new(bed, &build(&directory)).in_directory(&directory);
         let program = with_tools(program).with_env_var("SOPS_AGE_SSH_PRIVATE_KEY_FILE", key);
         program.run(&["check"], 0);
         program.run(&["plan", "--detailed-exitcode"], 0);

@@ -139,7 +139,7 @@ fn exit_status_of_bridge(bed: &Bed, host: &str) -> String {
 }
 
 pub(crate) fn haproxy_serves_apps_while_marathon_is_down(bed: &Bed) -> String {
-    let program = Program::cluster(bed, "haproxy").with_hosts_and_agent();
+    let program = Program::cluster(bed, "haproxy").with_hosts();
     for host in [PORT_ROUTING_HOST, NAME_ROUTING_HOST] {
         bed.run_on(host, "rm -rf /var/lib/mesos-iac /opt/mesos-iac");
     }

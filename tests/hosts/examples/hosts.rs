@@ -20,7 +20,7 @@ pub(super) const STACKI_HOSTS: [&str; 5] = [
 fn stacki_program(bed: &Bed) -> Program<'_> {
     let zookeeper = format!("zookeeper_ip={}", bed.address(STACKI_HOSTS[0]));
     Program::example(bed, "stacki_mesos")
-        .with_hosts_and_agent()
+        .with_hosts()
         .with_options(["--set", &zookeeper])
 }
 

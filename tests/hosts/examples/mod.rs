@@ -62,5 +62,5 @@ pub(crate) fn groups() -> Vec<Group> {
         )
         .timed(),
     ];
-    groups.into_iter().map(Group::needs_agent).collect()
+    groups.into()
 }

@@ -13,7 +13,7 @@ pub(super) const HOSTS: [&str; 2] = ["stream", "timer"];
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 fn program(bed: &Bed) -> Program<'_> {
-    Program::cluster(bed, "releases").with_hosts_and_agent()
+    Program::cluster(bed, "releases").with_hosts()
 }
 
 fn answers(bed: &Bed, host: &str) -> bool {

@@ -26,8 +26,7 @@ impl<'s> Stage<'s> {
         let inputs: Vec<String> = hosts.iter().zip(STAGE_HOSTS).map(section).collect();
         let program = program
             .with_options(["--inputs", &bed.write_temp_file("stage.toml", inputs.concat())])
-            .limit(hosts)
-            .with_agent(builds::agent());
+            .limit(hosts);
         Self {
             bed,
             hosts,

@@ -2,7 +2,6 @@
 
 use super::STAGE_HOSTS;
 use crate::bed::Bed;
-use crate::builds;
 use crate::program::Program;
 
 /// Script that creates a repository with a signed and an unsigned package, and prints the public key.
@@ -49,7 +48,6 @@ pub(crate) fn dnf_installs_from_declared_repository(bed: &Bed) -> String {
         let inputs = bed.write_temp_file("yum.toml", format!("[set]\n\"yum.key\" = '''\n{key}'''\n\n{hosts}"));
         Program::cluster(bed, "yum")
             .with_options(["--inputs", &inputs])
-            .with_agent(builds::agent())
             .limit(&[host])
     };
     with("none").run(&["apply"], 0);

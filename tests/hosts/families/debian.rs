@@ -214,11 +214,9 @@ fn lockout_by_ssh_socket_is_reverted(host: &Host<'_>) {
 
 /// Applies a definition that locks the test out by moving SSH to `port`, and verifies that the host reverts the change.
 fn assert_reverted(host: &Host<'_>, case: &str, port: u16) {
-    host.program(case).run(&["apply", "--confirm", "5s"], 5);
-    wait_for(host, "test ! -e /var/lib/mesos-iac/undo/armed.json");
-    host.program("nothing")
-        .run(&["apply"], 0)
-        .assert_output_contains("was reverted");
+    host.program(case)
+        .run(&["apply", "--confirm", "5s"], 4)
+        .assert_output_contains("a new login works again");
     assert!(!host.succeeds(&port_check_script(port)));
 }
 
@@ -242,8 +240,8 @@ fn lockout_by_generator_is_reverted_at_boot(host: &Host<'_>) {
     );
     let run = host.program("moved_sshd").start(&["apply", "--confirm", "10m"]);
     wait_for(host, &port_check_script(2202));
-    drop(run);
     host.bed.operate(Lab::power_off, &[host.name]);
+    drop(run);
     host.bed.operate(Lab::start, &[host.name]);
     host.program("nothing")
         .run(&["apply"], 0)

@@ -45,9 +45,7 @@ pub(crate) fn groups() -> Vec<Group> {
             mixed::TESTS,
         ),
         // Debian 11 has an older C library, so it needs the static agent.
-        CASES
-            .group("debian11", &["debian11:debian11"], debian::TESTS)
-            .needs_agent(),
+        CASES.group("debian11", &["debian11:debian11"], debian::TESTS),
         CASES.group("debian13", &["debian13:debian13"], debian::TESTS),
         CASES.group("debian13-ssh", &["socket:debian13"], debian::SOCKET_TESTS),
         CASES.group("limited", &["limited"], limited::TESTS),

@@ -1,7 +1,6 @@
 //! Operates a copy of the virtual machine of `vm.sh`.
 
 use crate::bed::Bed;
-use crate::builds;
 use crate::program::{FinishedRun, Program};
 use crate::support::repository;
 use crate::testbed::Testbed;
@@ -104,7 +103,7 @@ impl<'b> Machine<'b> {
 
     /// Returns the program with a revision of the cases of `tests/clusters/kernel.rs`.
     pub(super) fn program(&self, cases: &str, revision: u32) -> Program<'b> {
-        let mut program = Program::cluster(self.bed, "kernel").with_agent(builds::agent());
+        let mut program = Program::cluster(self.bed, "kernel");
         program.identity = self.directory.path().join("key");
         program
             .with_known_hosts(self.directory.path().join("known_hosts"))

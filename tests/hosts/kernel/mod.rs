@@ -8,7 +8,7 @@ use crate::group::{Group, with_tests};
 
 pub(crate) fn groups() -> Vec<Group> {
     // The machine runs in the network of the group, which exists only if the group has a host.
-    let group = |name| Group::new(name, &["unused"]).needs_agent().prepare(machine::build);
+    let group = |name| Group::new(name, &["unused"]).prepare(machine::build);
     vec![
         with_tests!(group("power"), on power: one_run_repairs_each_of_20_power_failures),
         with_tests!(group("settings"), on settings: storage_and_modules_survive_a_boot, each_data_disk_gets_a_unit, selinux_labels_let_the_host_boot),

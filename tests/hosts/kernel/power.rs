@@ -92,13 +92,6 @@ pub(super) fn boot_reverts_unconfirmed_run(bed: &Bed) {
     eventually("sshd leaves its port", RUN_LIMIT, || {
         !machine.succeeds("true") && !machine.succeeds("true")
     });
-    // The run prints this note after its reruns.
-    running.wait_for_output(
-        "if the host reverts the run, it runs these commands again: command[generate]",
-        RUN_LIMIT,
-    );
-    // Let the run store its state. The revert must also work if that takes longer.
-    std::thread::sleep(Duration::from_secs(10));
     machine.operate("cut");
     drop(running.kill());
     machine.operate("start");

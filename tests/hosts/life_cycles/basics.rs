@@ -9,10 +9,7 @@ pub(super) fn groups() -> Vec<Group> {
     vec![
         CASES.group("basics", &["basics-1"], TESTS).quick(),
         CASES.group("basics-rocky", &["basics-2:rocky9"], RPM_TESTS),
-        CASES
-            .group("basics-agent", &["basics-3"], AGENT_TESTS)
-            .needs_agent()
-            .quick(),
+        CASES.group("basics-agent", &["basics-3"], AGENT_TESTS).quick(),
     ]
 }
 
@@ -123,12 +120,11 @@ const AGENT_TESTS: &[Test] = &[
             drift: "echo edited >/usr/local/bin/mesos-iac-agent",
             pruning: Pruning::Undoes("test ! -e /usr/local/bin/mesos-iac-agent"),
         }
-        .verify(&host.with_static_agent());
+        .verify(host);
     }),
     ("name_resolves_to_ipv6_loopback", |host| {
         host.sh("ip -6 address flush dev eth0 && echo ::1 six >>/etc/hosts && \
              systemd-run --socket-property=ListenStream=[::1]:8098 sleep infinity");
-        let host = host.with_static_agent();
         host.assert_apply_fails("closed-port", "accepts connections");
         host.sh(
             r#"printf '#!/bin/sh\n[ $1 = -- ] || exit 64\nexec /usr/bin/getent "$@"\n' >/usr/local/bin/getent &&

@@ -2,11 +2,9 @@
 
 use super::CASES;
 use super::life_cycle::{LifeCycle, Pruning, assert_drift_is_repaired};
-use crate::bed::eventually;
 use crate::group::Group;
 use crate::host::{Host, Test};
 use mesos_iac::lab::Lab;
-use std::time::Duration;
 
 pub(super) fn groups() -> Vec<Group> {
     vec![
@@ -58,16 +56,10 @@ fn install_packages(host: &Host<'_>, package: &str) {
 pub(crate) fn assert_lockout_is_reverted(host: &Host<'_>, case: &str, state: &str) {
     let before = host.sh(state);
     let program = host.program(case).with_options(["--connect-timeout", "2s"]);
-    let ran = program.run(&["apply", "--confirm", "6s"], 5);
-    ran.assert_output_contains("cannot confirm the run");
+    let ran = program.run(&["apply", "--confirm", "6s"], 4);
+    ran.assert_output_contains("a new login works again");
     assert!(!ran.stdout.contains("cannot revert"), "{}", ran.stdout);
-    eventually("reverting the run", Duration::from_secs(90), || {
-        !host.succeeds("test -e /var/lib/mesos-iac/undo/armed.json")
-    });
     assert_eq!(host.sh(state), before);
-    host.program("empty")
-        .run(&["apply"], 0)
-        .assert_output_contains("so it was reverted");
 }
 
 const CHECK_NFTABLES_TABLE_SCRIPT: &str = "nft list table inet host | grep 'tcp dport { 22, 443 } accept' &&

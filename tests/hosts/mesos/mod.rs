@@ -62,16 +62,16 @@ pub(crate) fn groups() -> Vec<Group> {
             upgrade_restarts_the_leading_master_last,
             agent_is_replaced,
         ),
-        with_tests!(Group::new("examples", &["stage-0:java", "stage-1"]), on examples: stacki_mesos_starts_with_cgroup_v2).needs_agent(),
+        with_tests!(Group::new("examples", &["stage-0:java", "stage-1"]), on examples: stacki_mesos_starts_with_cgroup_v2),
         with_tests!(Group::new("examples", &["stage-0:java", "stage-1:java", "stage-2:java", "stage-3"]), on examples:
-            cloud_native_stack_starts_with_cgroup_v2).needs_agent(),
+            cloud_native_stack_starts_with_cgroup_v2),
         with_tests!(Group::new("clusterd", &["stage-0", "stage-1:java", "stage-2:java", "stage-3", "stage-4"]), on clusterd:
-            example_keeps_a_task_through_update_and_failure).needs_agent().prepare(clusterd::install_tools),
+            example_keeps_a_task_through_update_and_failure).prepare(clusterd::install_tools),
         with_tests!(Group::new("pulling", &["m1:java", "a1", "a2", "a3"]), on pulling:
             release_drains_one_agent_at_a_time,
             change_of_the_master_needs_apply,
             pool_member_registers_and_is_drained,
-        ).needs_agent().with_images(crate::pull::make_image),
+        ).with_images(crate::pull::make_image),
     ];
     // Fake daemons cannot take over from real ones, and the recorded answers are those of Mesos.
     if packages::supplied_package().is_none() || packages::is_clusterd_supplied() {

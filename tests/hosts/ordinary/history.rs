@@ -61,8 +61,8 @@ fn release_by<'b>(program: Program<'b>, person: &str) -> Program<'b> {
         .with_options(["--set", &format!("history.release={person}")])
 }
 
-fn start_paused_run(host: &Host<'_>, person: &str, words: &[&str]) -> RunningProgram {
-    let run = release_by(host.program("pause"), person).start(words);
+fn start_paused_run(host: &Host<'_>, person: &str, case: &str) -> RunningProgram {
+    let run = release_by(host.program(case), person).start(&["apply"]);
     eventually("the pause", TIMEOUT, || host.succeeds("test -s /run/paused"));
     run
 }
@@ -76,7 +76,7 @@ fn run_reaches_history_and_journal(host: &Host<'_>) {
     let both = host.program_for_all("plain").limit(&["web-1", "web-2"]);
     both.run(&["apply"], 0);
     let program = release_by(both.clone(), "ci").with_env_var("MESOS_IAC_COMMIT", "abc123-dirty");
-    program.run(&["apply", "--confirm=60s", "--note=ü\nPRIORITY=0"], 0);
+    program.run(&["apply", "--note=ü\nPRIORITY=0"], 0);
     let run = &read_runs(&both, "--last=1")[0];
     assert_eq!(
         outcome(run),
@@ -106,7 +106,7 @@ fn run_reaches_history_and_journal(host: &Host<'_>) {
 
 fn killed_run_is_recorded(host: &Host<'_>) {
     const CHANGES: &str = "changed file[/etc/release], unfinished command[pause]";
-    let running = start_paused_run(host, "killed", &["apply"]);
+    let running = start_paused_run(host, "killed", "pause");
     assert_eq!(outcome(&run_of(host, "killed")), format!("running: {CHANGES}"));
     kill_agent(host, running);
     let run = run_of(host, "killed");
@@ -139,12 +139,15 @@ fn unchanged_run_flushes_nothing(host: &Host<'_>) {
 
 fn reverted_runs_are_recorded(host: &Host<'_>) {
     host.program("plain").run(&["apply"], 0);
-    for (trigger, limit) in [("guard", "5s"), ("next-run", "1h"), ("boot", "1h")] {
-        kill_agent(host, start_paused_run(host, trigger, &["apply", "--confirm", limit]));
+    for trigger in ["guard", "next-run", "boot"] {
+        let running = start_paused_run(host, trigger, "risky-pause");
+        if trigger != "guard" {
+            host.sh("systemctl stop 'mesos-iac-undo*'");
+        }
+        kill_agent(host, running);
         if trigger == "boot" {
             host.bed.operate(Lab::reboot, &[host.name]);
         } else if trigger == "next-run" {
-            host.sh("systemctl stop 'mesos-iac-undo*'");
             host.program("plain").run(&["apply"], 0);
         }
         let is_over = "cd /var/lib/mesos-iac && test ! -e undo/armed.json && flock lock true";
@@ -158,7 +161,9 @@ fn reverted_runs_are_recorded(host: &Host<'_>) {
         };
         assert_eq!(
             outcome(&run),
-            format!("reverted: changed file[/etc/release], {restart}unfinished command[pause]"),
+            format!(
+                "reverted: changed file[/etc/profile.d/release], changed file[/etc/release], {restart}unfinished command[pause]"
+            ),
             "{trigger}"
         );
         journal_entry(host, &run, "reverted");
@@ -190,7 +195,7 @@ fn restored_secret_stays_hidden(host: &Host<'_>) {
     host.program("kept-secret").run(&["apply"], 0);
     host.sh("touch /run/kill");
     let replaced = host.program("replaced-secret");
-    replaced.run(&["apply", "--confirm=5s"], 5);
+    replaced.run(&["apply"], 5);
     let is_over = "cd /var/lib/mesos-iac && test ! -e undo/armed.json && flock lock true";
     eventually("the revert", TIMEOUT, || host.succeeds(is_over));
     host.sh("grep -q xyzzy /etc/token");
@@ -198,7 +203,7 @@ fn restored_secret_stays_hidden(host: &Host<'_>) {
     assert!(plan.contains("file[/etc/token]") && !plan.contains("xyzzy"), "{plan}");
 
     // An interrupted revert leaves this state: the new declaration in the ledger, and the old content in the file.
-    let apply = ["apply", "--confirm=60s"];
+    let apply = ["apply"];
     replaced.run(&apply, 0);
     host.sh("echo xyzzy-token >/etc/token");
     for is_listed in [true, false] {

@@ -310,7 +310,6 @@ fn local_run_reads_password_without_echo(host: &Host<'_>) {
     let program = "env CLUSTER=ordinary /opt/cluster --inputs /opt/inputs --set ordinary.case=notice";
     for (arguments, text, code) in [
         ("apply", "several selected hosts connect to `local`", 1),
-        ("apply --limit login --confirm 60s", "no connection to test", 1),
         ("plan login -K", "cannot ask for the sudo password", 1),
         ("trust login", "needs no host key", 0),
         ("run login -- printenv TOKEN", "exit status 1", 4),

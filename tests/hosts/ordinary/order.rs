@@ -1,11 +1,9 @@
 //! Tests resources that need something from a package without depending on it, and the standard contents of fake hosts.
 
-use crate::bed::eventually;
 use crate::host::{Host, Test};
 use crate::packages::PackageRepository;
 use mesos_iac::prelude::*;
 use mesos_iac::testing::FakeSystem;
-use std::time::Duration;
 
 pub(crate) const TESTS: &[Test] = &[
     ("fake_host_matches_debian", fake_host_matches_debian),
@@ -29,21 +27,18 @@ pub(crate) const TESTS: &[Test] = &[
         host.assert_converged("saved-order");
         assert_daemon_is_set_up(host, "saved");
     }),
-    ("waits_work_with_confirm_and_prune", |host| {
+    ("waits_work_with_prune", |host| {
         offer(host, "confirmed", "1");
         let program = host.program("confirmed-order");
-        program.run(&["apply", "--confirm", "60s", "--prune"], 0);
+        program.run(&["apply", "--prune"], 0);
         host.assert_converged("confirmed-order");
         assert_daemon_is_set_up(host, "confirmed");
     }),
     ("changes_after_the_packages_are_reverted", |host| {
         offer(host, "reverted", "1");
-        let run = host.program("reverted-order").run(&["apply", "--confirm", "5s"], 5);
+        let run = host.program("reverted-order").run(&["apply", "--confirm", "5s"], 4);
         run.assert_output_contains("file[/opt/reverted.cron]")
             .assert_output_contains("file[/etc/reverted.key]");
-        eventually("the revert", Duration::from_secs(40), || {
-            host.program("misspelled-group").start(&["facts"]).wait().status == Some(0)
-        });
         host.sh("test -e /opt/reverted.cron && ! test -e /etc/reverted.key");
     }),
     ("file_that_an_upgrade_restores_is_removed", |host| {

@@ -120,9 +120,6 @@ fn persistent_trigger_reboots_only_once(host: &Host<'_>) {
 
 fn refused_or_slow_reboot_fails(host: &Host<'_>) {
     let before = reset_and_create_file(host, "/run/testbed-reboot");
-    host.program("reboot-plain")
-        .run(&["apply", "--confirm=60s"], 4)
-        .assert_output_contains("cannot reboot with `--confirm`");
     install_fake_reboot(host, "echo inhibited >&2; exit 1");
     host.assert_apply_fails("reboot-plain", "cannot reboot: inhibited");
     install_fake_reboot(host, "true");

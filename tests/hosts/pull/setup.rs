@@ -54,7 +54,7 @@ pub(super) fn group_with(
     tests: &'static [Test],
 ) -> Group {
     let shared = Arc::new((hosts.to_vec(), Mutex::new(State::default())));
-    let group = Group::new(name, hosts).needs_agent().with_images(make_image);
+    let group = Group::new(name, hosts).with_images(make_image);
     tests.iter().fold(group, |group, (test, function)| {
         let shared = Arc::clone(&shared);
         group.test(test, move |bed| {

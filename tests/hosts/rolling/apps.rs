@@ -79,8 +79,7 @@ impl<'b> LoadBalancedSite<'b> {
     }
 
     fn reverting_program(&self) -> Program<'b> {
-        self.program("broken")
-            .with_options(["--revert-failed", "--set", "demo.start_seconds=10"])
+        self.program("broken").with_options(["--set", "demo.start_seconds=10"])
     }
 
     /// Makes the first app run `script` before each start of a working release. Returns the current release.
@@ -224,12 +223,12 @@ fn reverted_canary_serves_again(balancer: &Host<'_>) {
                 .run(words, 4)
                 .assert_output_contains("app-1: the update of demo-app failed and was reverted");
             site.assert_serves(&release);
-            site.apps[0].sh("cd /var/lib/mesos-iac && test ! -e turn-undo && test ! -e undo/armed.json");
+            site.apps[0].sh("cd /var/lib/mesos-iac && test ! -e undo/log && test ! -e undo/armed.json");
         }
     });
     assert_converged(&site.program(&release));
     site.run_under_load(2, || {
-        site.program("6").run(&["apply", "--revert-failed"], 0);
+        site.program("6").run(&["apply"], 0);
     });
     site.assert_serves("6");
 }

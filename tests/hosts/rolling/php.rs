@@ -89,7 +89,7 @@ fn rolling_update_stops_at_the_first_host(host: &Host<'_>) {
     assert_serves_during(host.bed, "web-2", || {
         for case in ["rolling-broken", "rolling-broken-command"] {
             host.program_for_all(case)
-                .run(&["apply", "--revert-failed"], 4)
+                .run(&["apply"], 4)
                 .assert_output_contains(COMPLAINT);
             assert!(serves(host.bed, "web-1", 8080), "{case}");
         }
@@ -98,8 +98,7 @@ fn rolling_update_stops_at_the_first_host(host: &Host<'_>) {
 
 fn one_good_answer_does_not_end_a_turn(host: &Host<'_>) {
     host.program_for_all("rolling").run(&["apply"], 0);
-    host.program_for_all("rolling-relapse")
-        .run(&["apply", "--revert-failed"], 4);
+    host.program_for_all("rolling-relapse").run(&["apply"], 4);
     host.sh("rmdir /run/passed");
     host.bed.run_on("web-2", "! test -e /etc/relapse");
 }

@@ -44,7 +44,7 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
     bed.write_temp_file("canary.secret", file);
     bed.write_temp_file("canary.command", command);
     let canary = Program::cluster(bed, "canary")
-        .with_hosts_and_agent()
+        .with_hosts()
         .limit(&[host])
         .with_env_var("CANARY_ENVIRONMENT", environment);
     bed.run_on(host, "rm -rf /var/lib/mesos-iac /etc/canary");
@@ -165,7 +165,7 @@ pub(crate) fn aborted_agent_leaves_no_core_dump(bed: &Bed) -> String {
     bed.write_temp_file("canary.secret", SECRET_VALUES[1]);
     bed.write_temp_file("canary.command", SECRET_VALUES[2]);
     let canary = Program::cluster(bed, "canary")
-        .with_hosts_and_agent()
+        .with_hosts()
         .limit(&[host])
         .with_env_var("CANARY_ENVIRONMENT", SECRET_VALUES[0]);
     bed.run_on(host, "rm -rf /var/lib/mesos-iac /etc/canary");

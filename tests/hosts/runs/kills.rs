@@ -36,7 +36,7 @@ struct InterruptedHost<'b> {
 
 impl<'b> InterruptedHost<'b> {
     fn new(bed: &'b Bed, host: &'static str) -> Self {
-        let program = Program::cluster(bed, "kills").with_hosts_and_agent().limit(&[host]);
+        let program = Program::cluster(bed, "kills").with_hosts().limit(&[host]);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         // Seed the generator of random delays from the clock, so that the delays differ between hosts and between runs
         // of the group.

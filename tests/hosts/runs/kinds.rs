@@ -2,7 +2,6 @@
 
 use super::LAB_HOSTS;
 use crate::bed::{Bed, eventually};
-use crate::builds;
 use crate::packages::PackageRepository;
 use crate::program::Program;
 use std::time::Duration;
@@ -24,7 +23,6 @@ fn kinds_program<'s>(bed: &'s Bed, host: &str, key: &str) -> Program<'s> {
     let inputs = bed.write_temp_file("kinds.toml", format!("[set]\n\"kinds.key\" = '''\n{key}'''\n\n{hosts}"));
     Program::cluster(bed, "kinds")
         .with_options(["--inputs", &inputs])
-        .with_agent(builds::agent())
         .limit(&[host])
 }
 

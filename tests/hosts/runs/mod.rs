@@ -6,6 +6,7 @@ mod connections;
 mod hostile;
 mod kills;
 mod kinds;
+mod linked;
 mod lockout;
 mod losses;
 mod mismatches;
@@ -25,9 +26,9 @@ const LAB_HOSTS: [&str; 10] = [
     "lab-0-0", "lab-0-1", "lab-0-2", "lab-0-3", "lab-0-4", "lab-0-5", "lab-0-6", "lab-0-7", "lab-0-8", "lab-0-9",
 ];
 
-/// Returns the program of `tests/clusters/lab.rs`, set up to use the test hosts and the statically linked agent.
+/// Returns the program of `tests/clusters/lab.rs`, set up to use the test hosts.
 fn lab_program(bed: &Bed) -> Program<'_> {
-    Program::cluster(bed, "lab").with_hosts_and_agent()
+    Program::cluster(bed, "lab").with_hosts()
 }
 
 fn build_variants() {
@@ -43,13 +44,12 @@ pub(crate) fn groups() -> Vec<Group> {
             apply_stops_processes_of_killed_run,
             apply_recovers_from_network_failure,
         ),
-        measured_group!(&LAB_HOSTS[6..9], lockout:
-            lockout_is_reverted,
+        measured_group!(&LAB_HOSTS[7..9], lockout:
             lockout_is_reverted_by_reboot,
             confirmed_run_is_kept,
             killed_run_is_reverted,
         )
-        .quick_tests(&["lockout_is_reverted", "confirmed_run_is_kept"]),
+        .quick_tests(&["killed_run_is_reverted", "confirmed_run_is_kept"]),
         measured_group!(&LAB_HOSTS[..5], plans: plan_matches_apply),
         measured_group!(&LAB_HOSTS[9..], kinds: resource_kinds_converge_on_a_host),
         measured_group!(&LAB_HOSTS[..1], trust:
@@ -59,7 +59,7 @@ pub(crate) fn groups() -> Vec<Group> {
         )
         .quick(),
         measured_group!(&LAB_HOSTS[1..8], uploads:
-            agent_of_other_version_is_not_selected,
+            agent_of_other_version_gets_a_warning,
             concurrent_uploads_leave_one_complete_agent,
             upload_skips_noexec_directory,
             upload_to_full_disk_fails_cleanly,
@@ -68,12 +68,11 @@ pub(crate) fn groups() -> Vec<Group> {
         )
         .quick(),
         measured_group!(&some(&[1, 2, 6]), uploads:
-            program_without_agent_uploads_itself,
             edited_program_uploads_no_agent,
-            program_finds_the_installed_agent,
-            host_with_xz_gets_a_smaller_upload,
         )
         .prepare(build_variants),
+        with_tests!(Group::new("linked", &LAB_HOSTS[..2]), on linked: agent_has_no_string_of_the_definition).quick(),
+        with_tests!(Group::new("linked_kinds", &LAB_HOSTS[..2]), on linked: agent_has_the_kinds_of_main),
         measured_group!(&LAB_HOSTS[1..4], commands:
             run_passes_arguments_without_a_shell,
             facts_command_ignores_the_declared_os,
@@ -118,5 +117,5 @@ pub(crate) fn groups() -> Vec<Group> {
         .quick(),
         with_tests!(Group::without_hosts("sources"), sources: digest_covers_each_source_of_the_agent).quick(),
     ];
-    groups.into_iter().map(Group::needs_agent).collect()
+    groups.into()
 }

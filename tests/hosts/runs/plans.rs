@@ -32,7 +32,7 @@ const DRIFT_COMMANDS: [&str; 16] = [
 ];
 
 fn plans_program(bed: &Bed) -> Program<'_> {
-    Program::cluster(bed, "plans").with_hosts_and_agent()
+    Program::cluster(bed, "plans").with_hosts()
 }
 
 /// Removes the stored state and the uploaded agent that earlier runs left on `host`.

@@ -98,7 +98,7 @@ pub(crate) fn foreign_state_is_rejected_with_its_reason(bed: &Bed) -> String {
     assert_rejected_unless_overridden(bed, &lab, host, "it was made on another machine", &["--reimaged"]);
 
     // Apply another cluster's definition to the same host.
-    let kills = Program::cluster(bed, "kills").with_hosts_and_agent().limit(&[host]);
+    let kills = Program::cluster(bed, "kills").with_hosts().limit(&[host]);
     assert_rejected_unless_overridden(bed, &kills, host, "it belongs to the cluster \"lab\"", &["--adopt"]);
     assert_rejected_unless_overridden(bed, &lab, host, "it belongs to the cluster \"kills\"", &["--adopt"]);
 

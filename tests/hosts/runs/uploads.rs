@@ -5,7 +5,6 @@ use crate::bed::Bed;
 use crate::builds;
 use crate::builds::EDITED_GREETING;
 use crate::program::TRANSPORTS;
-use mesos_iac::fleet::{AgentProgram, Elf};
 use std::path::Path;
 use std::process::Command;
 
@@ -34,10 +33,6 @@ fn assert_intact_agent_count(bed: &Bed, host: &str, directory: &str, count: usiz
     }
 }
 
-fn is_statically_linked(program: &Path) -> bool {
-    Elf::parse(&std::fs::read(program).unwrap()).unwrap().is_static
-}
-
 /// Copies a program by running `cp`, so that this process never opens the copy for writing. Otherwise a child process
 /// of a concurrent test could inherit the open file descriptor, and starting the copy would fail with "text file busy".
 fn copy_program(from: &Path, to: &Path) {
@@ -56,126 +51,14 @@ fn change_source_digests(agent: &Path) {
     assert!(sed.status().unwrap().success());
 }
 
-pub(crate) fn program_without_agent_uploads_itself(bed: &Bed) -> String {
-    let mut figures = Vec::new();
-    for (host, build, linked) in [
-        (LAB_HOSTS[1], builds::clusters().as_path(), "dynamic"),
-        (LAB_HOSTS[2], builds::static_clusters(), "static"),
-    ] {
-        assert_eq!(is_statically_linked(build), linked == "static");
-        remove_agents(bed, host);
-        // The program uploads itself only if it finds no separately built agent. It would find one in Cargo's target
-        // directory, so run a copy from an empty directory.
-        let alone = bed.path(linked);
-        std::fs::create_dir(&alone).unwrap();
-        let program = alone.join("lab");
-        copy_program(build, &program);
-        let lab = lab_program(bed)
-            .with_executable(&program)
-            .without_agent()
-            .limit(&[host]);
-        let greeting = format!("lab.greeting={linked}");
-        let first = lab
-            .clone()
-            .with_options(["--set", &greeting])
-            .run_and_parse_report(&["apply"], 0);
-        assert_intact_agent_count(bed, host, AGENT_DIRECTORY, 1);
-        assert_eq!(bed.run_on(host, "cat /etc/lab/greeting"), format!("{linked}\n"));
-        let second = lab.run_and_parse_report(&["apply"], 0);
-        assert!(first.summary_number("agent_bytes") > 0 && second.summary_number("agent_bytes") == 0);
-        if linked == "dynamic" {
-            copy_program(builds::edited_clusters(), &program);
-            assert_eq!(lab.run_and_parse_report(&["apply"], 0).summary_number("agent_bytes"), 0);
-            assert_eq!(
-                bed.run_on(host, "cat /etc/lab/greeting"),
-                format!("{EDITED_GREETING}\n")
-            );
-        }
-        figures.push(format!("{linked} {} bytes", first.summary_number("agent_bytes")));
-    }
-    assert!(is_statically_linked(builds::agent()));
-    format!(
-        "the program as its own agent: {}, then 0, also after an edit",
-        figures.join(", ")
-    )
-}
-
-pub(crate) fn agent_of_other_version_is_not_selected(bed: &Bed) -> String {
-    let (host, directory) = (LAB_HOSTS[1], bed.path("outdated"));
-    std::fs::create_dir(&directory).unwrap();
-    let [program, agent] = ["lab", "mesos-iac-agent"].map(|name| directory.join(name));
-    copy_program(&builds::clusters(), &program);
+pub(crate) fn agent_of_other_version_gets_a_warning(bed: &Bed) -> String {
+    let agent = bed.path("outdated-agent");
     copy_program(builds::agent(), &agent);
-    let lab = lab_program(bed)
-        .with_executable(&program)
-        .without_agent()
-        .limit(&[host]);
-    let is_uploaded = || {
-        let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
-        bed.succeeds_on(host, &format!("test -e {AGENT_DIRECTORY}/{digest}"))
-    };
-    remove_agents(bed, host);
-    let current = lab.run(&["apply"], 0);
-    assert!(is_uploaded() && !current.stderr.contains("another version"));
-
+    let lab = lab_program(bed).with_agent(&agent).limit(&[LAB_HOSTS[1]]);
+    assert!(!lab.run(&["apply"], 0).stderr.contains("another version"));
     change_source_digests(&agent);
-    lab.run(&["apply"], 0).assert_output_contains("so it is not used");
-    assert!(!is_uploaded());
-    lab.with_agent(&agent)
-        .run(&["apply"], 0)
-        .assert_output_contains("may ignore settings");
-    assert!(is_uploaded());
-    "an agent from other sources: ignored next to the program, used with a warning after `--agent`".to_owned()
-}
-
-pub(crate) fn program_finds_the_installed_agent(bed: &Bed) -> String {
-    let (host, directory) = (LAB_HOSTS[2], bed.path("installed"));
-    std::fs::create_dir_all(directory.join("bin")).unwrap();
-    let [program, agent] = ["lab", "bin/mesos-iac-agent"].map(|name| directory.join(name));
-    copy_program(&builds::clusters(), &program);
-    copy_program(builds::agent(), &agent);
-    let lab = lab_program(bed)
-        .with_executable(&program)
-        .without_agent()
-        .with_env_var("CARGO_HOME", directory.to_str().unwrap())
-        .limit(&[host]);
-    let digest = AgentProgram::read(&agent).unwrap().digest().to_owned();
-    remove_agents(bed, host);
-    assert!(!lab.run(&["apply"], 0).stderr.contains("build-agent"));
-    assert_eq!(bed.run_on(host, &format!("ls {AGENT_DIRECTORY}")).trim(), digest);
-
-    change_source_digests(&agent);
-    let ran = lab.run(&["apply", "--format", "json"], 0);
-    let tenths = ran.parse_report().summary_number("agent_bytes").div_ceil(100_000);
-    ran.assert_output_contains(&format!("receives this program ({}.{} MB)", tenths / 10, tenths % 10))
-        .assert_output_contains("bin/mesos-iac-agent does not match it")
-        .assert_output_contains("`cargo run -- build-agent`");
-    assert!(
-        !lab.run(&["apply"], 0).stderr.contains("build-agent"),
-        "a run without an upload"
-    );
-    "the agent of `cargo install`: used if it has the same sources; otherwise a note names the size".to_owned()
-}
-
-pub(crate) fn host_with_xz_gets_a_smaller_upload(bed: &Bed) -> String {
-    const XZ: &str = "/usr/local/bin/xz";
-    let host = LAB_HOSTS[6];
-    let upload = || {
-        remove_agents(bed, host);
-        let report = lab_program(bed).limit(&[host]).run_and_parse_report(&["apply"], 0);
-        assert_intact_agent_count(bed, host, AGENT_DIRECTORY, 1);
-        report.summary_number("agent_bytes")
-    };
-    let gzip = upload();
-    bed.write_file(host, XZ, "755", &std::fs::read("/usr/bin/xz").unwrap());
-    let xz = upload();
-    assert!(xz < gzip * 3 / 4, "{xz} and {gzip}");
-    // This limit makes the real xz refuse the upload.
-    bed.run_on(host, &format!("mv {XZ} /opt/xz"));
-    bed.write_file(host, XZ, "755", b"#!/bin/sh\nexec /opt/xz --memlimit=1MiB \"$@\"\n");
-    assert_eq!(upload(), xz + gzip);
-    bed.run_on(host, &format!("rm {XZ} /opt/xz"));
-    format!("{gzip} bytes with gzip, {xz} with xz; gzip follows if xz fails")
+    lab.run(&["apply"], 0).assert_output_contains("may ignore settings");
+    "an agent from other sources: used with a warning after `--agent`".to_owned()
 }
 
 pub(crate) fn concurrent_uploads_leave_one_complete_agent(bed: &Bed) -> String {

@@ -177,7 +177,7 @@ fn bad_address_leaves_sshd_running(host: &Host<'_>) {
         .fails("runs with its previous settings");
     assert!(can_log_in(host, &[]));
     program.run(&["apply", "--detailed-exitcode"], 0);
-    host.sh("[ ! -e /var/lib/mesos-iac/fallbacks-1.json ]");
+    host.sh("[ ! -e /var/lib/mesos-iac/undo/log ]");
 }
 
 fn fail2ban_bans_and_keeps_own_settings(host: &Host<'_>) {

@@ -146,7 +146,8 @@ fn login_of_the_run_stays_possible(host: &Host<'_>) {
         let roles = |names| host.roles(names).with_options(["--user", user]);
         roles("firewall")
             .set(r#"ssh.networks=["192.0.2.0/24", "::/1"]"#)
-            .stops("the firewall would lock out");
+            .run(&["apply", "--confirm=10s"], 4)
+            .assert_output_contains("a new login works again");
     }
     host.roles("ssh")
         .set(r#"ssh.options={"AllowGroups": "staff"}"#)

@@ -186,7 +186,7 @@ fn failed_restart_restores_pruned_files(host: &Host<'_>) {
 
     host.roles("fragment-moved").run(&["apply", "--prune"], 0);
     assert_eq!(get(host, "a.test", "/"), "new");
-    host.sh("[ ! -e /etc/nginx/conf.d/old ] && [ ! -e /var/lib/mesos-iac/fallbacks-1.json ]");
+    host.sh("[ ! -e /etc/nginx/conf.d/old ] && [ ! -e /var/lib/mesos-iac/undo/log ]");
 }
 
 fn pool_runs_beside_existing_php(host: &Host<'_>) {

@@ -67,7 +67,8 @@ impl Machinery for FakeConvergedMachine {
     }
 
     fn system(&self, _: BTreeMap<SecretSource, SecretText>) -> Result<Box<dyn System>, SystemError> {
-        let Some(Request::Run { catalog, .. }) = self.0.messages().pop() else {
+        let last = self.0.messages::<Value>().pop().map(serde_json::from_value);
+        let Some(Ok(Request::Run { catalog, .. })) = last else {
             panic!("the last request starts no run")
         };
         let (system, options) = (FakeSystem::new(), ConvergeOptions::default());
@@ -114,6 +115,7 @@ fn independent_hosts_exchange_no_extra_messages() {
 1 request Hello
 1 request Secrets
 1 request Origin
+1 request Exchange
 1 request Run
 1 answer Welcome
 1 answer Event RunStarted
@@ -132,7 +134,9 @@ fn independent_hosts_exchange_no_extra_messages() {
             .collect::<Vec<_>>()
     });
     let lab = Lab::new("reference_workload");
-    let fake_ssh = format!("#!/bin/bash -e\nexec 3<>/dev/tcp/127.0.0.1/{port}\ncat <&3 &\nexec cat >&3\n");
+    let fake_ssh = format!(
+        "#!/bin/bash -e\n[[ $1 != -G ]] || exit 0\nexec 3<>/dev/tcp/127.0.0.1/{port}\ncat <&3 &\nexec cat >&3\n"
+    );
     write_program(&lab.path("ssh"), fake_ssh.as_bytes());
     std::fs::write(
         lab.path("lab.toml"),

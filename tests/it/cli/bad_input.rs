@@ -245,7 +245,7 @@ fn non_ssh_server_is_reported_as_unreachable() {
 }
 
 #[test]
-fn unsupported_default_ssh_config_is_a_warning() {
+fn invalid_ssh_config_is_an_error_as_for_ssh() {
     let lab = Lab::new("stacki_mesos");
     // The listener never answers, so the connection times out.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -265,13 +265,7 @@ fn unsupported_default_ssh_config_is_a_warning() {
         "--connect-timeout",
         "1s",
     ];
-    let ran = lab.run(&trust).expect(5);
-    assert!(
-        ran.stderr.contains("warning: connecting without ~/.ssh/config"),
-        "{ran}"
-    );
-    let ran = lab
-        .run(&[&trust[..], &["--ssh-config", ".ssh/config"]].concat())
-        .expect(1);
-    assert!(ran.stderr.contains("invalid IdentitiesOnly"), "{ran}");
+    let ran = lab.run(&trust).expect(1);
+    assert!(ran.stderr.contains(".ssh/config line 1"), "{ran}");
+    lab.run(&[&trust[..], &["--ssh-config", "none"]].concat()).expect(5);
 }

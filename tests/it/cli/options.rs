@@ -137,7 +137,6 @@ fn plan_explains_that_confirm_takes_no_time() {
     for line in ["plan --confirm web", "plan --confirm --limit 60s", "plan 60s"] {
         assert!(error(line).contains("matches no host"), "{line}: {}", error(line));
     }
-    assert!(error("apply --confirm 60s").contains("cannot be used with"));
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn assert_verdict(lab: &Lab, options: &str, host: &str, state: &str, reason: &st
 #[test]
 fn failed_turn_is_unhealthy_and_its_drain_is_no_drift() {
     let (lab, broken) = (installed_lab(), "--set release=broken");
-    run(&lab, &format!("apply {broken}")).expect(4);
+    run(&lab, &format!("apply --keep-failed {broken}")).expect(4);
     assert_snapshot(
         "verdicts__failed_turn",
         run(&lab, &format!("status {broken}")).expect(4),

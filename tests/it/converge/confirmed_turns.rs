@@ -1,12 +1,13 @@
-//! Tests `apply --confirm` during a rolling update. Hosts are updated in turns. After a host's turn, the program must
+//! Tests the new login during a rolling update. Hosts are updated in turns. After a host's turn, the program must
 //! confirm the changes by opening a new connection to that host. The agents run on fake machines behind a fake `ssh`
 //! program.
 
 use crate::cli::progress::parse_json_lines;
 use crate::support::{Lab, ProgramOutput, write_program};
 use mesos_iac::agent::{Machinery, serve};
+use mesos_iac::converge::{ConvergeOptions, converge};
 use mesos_iac::prelude::*;
-use mesos_iac::state::{UndoLog, UndoStep};
+use mesos_iac::state::{HostIdentity, Store, Takeover, UndoLog, UndoStep};
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{Facts, SecretSource, SecretText, SystemError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,15 +22,16 @@ const HOSTS: [&str; 5] = ["lb", "app-1", "app-2", "app-3", "app-4"];
 /// host also copies the state directories of all app hosts to `at-HOST`. The host `$LOCKED_OUT` fails the test until
 /// the run has changed its `/etc/cache`.
 const FAKE_SSH: &str = r#"#!/bin/bash -e
+[[ " $* " != *" -G "* ]] || exec /usr/bin/ssh "$@"
 [[ $* =~ -p\ ([0-9]+) ]]
 port=${BASH_REMATCH[1]}
 if [[ $* != *mesos-iac/agents* ]]; then
     host=$(grep -B2 "port = $port$" lab.toml | sed -n 's/^.host.\(.*\).$/\1/p')
     echo $(ls */undo/armed.json | cut -d/ -f1) >>armed
     mkdir at-$host 2>/dev/null && cp -r app-? at-$host 2>/dev/null || true
-    [[ $host != "$LOCKED_OUT" ]] || grep -q /etc/cache $host/undo/steps ||
+    [[ $host != "$LOCKED_OUT" ]] || grep -q /etc/cache $host/undo/log ||
         { echo 'ssh: connect to host port 22: Connection refused' >&2; exit 255; }
-    exit
+    exec echo mesos-iac login works
 fi
 exec 3<>/dev/tcp/127.0.0.1/$port
 cat <&3 &
@@ -82,7 +84,7 @@ impl Drop for ListenerGuard<'_> {
     }
 }
 
-/// Runs `apply --confirm`. If `locked_out` names a host, that host fails its connection tests until the run has changed
+/// Runs `apply`. If `locked_out` names a host, that host fails its connection tests until the run has changed
 /// its `/etc/cache`.
 fn run_apply_with_fake_ssh(lab: &Lab, options: &[&str], locked_out: Option<&str>) -> ProgramOutput {
     let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
@@ -116,12 +118,17 @@ fn run_apply_with_fake_ssh(lab: &Lab, options: &[&str], locked_out: Option<&str>
 /// Describes a host's pending revert: the paths to restore and the services to restart. Returns `None` if no revert is
 /// pending.
 fn pending_revert(lab: &Lab, host: &str) -> Option<String> {
-    let log = UndoLog::of(&lab.path(host));
-    log.armed().unwrap()?;
-    let objects = log.steps().unwrap().0.into_iter().filter_map(|step| match step {
+    UndoLog::of(&lab.path(host)).armed().unwrap()?;
+    let log = lab.read(&format!("{host}/undo/log"));
+    let records = log
+        .lines()
+        .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+    let changes = records.filter(|record| record["is_unconfirmed"] == true && record["action"] != "Start");
+    let steps = changes.flat_map(|record| serde_json::from_value::<Vec<UndoStep>>(record["steps"].clone()).unwrap());
+    let objects = steps.filter_map(|step| match step {
         UndoStep::Path { path, .. } => Some(path.to_string()),
         UndoStep::Refresh { target, .. } => Some(target.id().unwrap().to_string()),
-        UndoStep::Unit { .. } => None,
+        _ => None,
     });
     let objects: BTreeSet<String> = objects.collect();
     Some(Vec::from_iter(objects).join(" "))
@@ -143,35 +150,23 @@ fn confirmation_events(ran: &ProgramOutput, host: &str) -> String {
 }
 
 #[test]
-fn at_most_one_batch_is_unconfirmed() {
+fn each_turn_ends_with_a_login() {
     let lab = Lab::of_cluster("coordinated");
-    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(0);
-    let armed = lab.read("armed");
-    let armed: Vec<&str> = armed.lines().collect();
-    let batches = ["app-1", "app-2 app-3", "app-2 app-3", "app-4"];
-    let is_within = |(hosts, batch): (&&str, &str)| !hosts.is_empty() && batch.contains(hosts);
-    assert!(
-        armed.len() == 4 && armed.iter().zip(batches).all(is_within),
-        "{armed:?}"
-    );
-    for host in &HOSTS[1..] {
-        assert_eq!(confirmation_events(&ran, host), "armed turn:true host", "{ran}");
+    run_apply_with_fake_ssh(&lab, &[], None).expect(0);
+    assert_eq!(lab.read("armed"), "\n".repeat(4), "four logins, and no host is armed");
+    for (host, later) in [("app-1", "app-2"), ("app-2", "app-4")] {
+        let has_open_turn = |name| lab.exists(&format!("at-{host}/{name}/undo/log"));
+        assert!(has_open_turn(host) && !has_open_turn(later), "{host}");
     }
-    assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
 }
 
 #[test]
 fn lockout_reverts_only_the_unreachable_host() {
     let lab = Lab::of_cluster("coordinated");
-    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s"], Some("app-4")).expect(5);
-    assert!(ran.stdout.contains("app-4: the update of app failed"), "{ran}");
-    assert!(
-        ran.stdout.contains("cannot confirm the turn over a new connection"),
-        "{ran}"
-    );
-    let reverts = HOSTS.map(|host| pending_revert(&lab, host));
-    assert_eq!(reverts[..4], [const { None }; 4]);
-    assert_eq!(reverts[4].as_deref(), Some("/etc/release service[app]"));
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s"], Some("app-4")).expect(4);
+    let reverts: Vec<&str> = ran.stdout.lines().filter(|line| line.contains("  revert  ")).collect();
+    assert!(reverts.iter().all(|line| line.starts_with("app-4")), "{ran}");
+    assert!(reverts[0].ends_with("restored /etc/release"), "{ran}");
 }
 
 #[test]
@@ -182,18 +177,27 @@ fn revert_covers_only_unconfirmed_changes() {
     // every app host to the directory `at-app-4`. The turn of `app-1` was already confirmed by then, so only `app-4`
     // would still revert its changes to the app.
     let seen = |host: &str| pending_revert(&lab, &format!("at-app-4/{host}")).unwrap();
-    assert_eq!(seen("app-1"), "/etc/sshd_config service[ssh]");
+    assert_eq!(seen("app-1"), "/etc/sshd_config");
     assert_eq!(
         seen("app-4"),
-        "/etc/certificate /etc/release /etc/sshd_config service[app] service[ssh]"
+        "/etc/certificate /etc/release /etc/sshd_config service[app]"
     );
     // During the turn of `app-1`, the certificate on `app-4` must still be unchanged. Changing it restarts the app, so
     // the change has to wait for the turn of `app-4`.
-    assert_eq!(
-        pending_revert(&lab, "at-app-1/app-4").unwrap(),
-        "/etc/sshd_config service[ssh]"
-    );
+    assert_eq!(pending_revert(&lab, "at-app-1/app-4").unwrap(), "/etc/sshd_config");
     assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
+}
+
+#[derive(Role, Clone)]
+#[role(name = "certified-app")]
+struct CertifiedApp;
+
+impl Declares for CertifiedApp {
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let certificate = cx.add(file("/etc/certificate").content("new"));
+        cx.add(service("app").running().restart_on(certificate));
+        Ok(())
+    }
 }
 
 #[test]
@@ -209,17 +213,37 @@ fn untested_changes_stay_revertible_after_a_turn() {
     assert_eq!(confirmation_events(&ran, "app-1"), "armed turn:false turn:true host");
     assert_eq!(
         pending_revert(&lab, "at-app-4/app-1").unwrap(),
-        "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old service[ssh]"
+        "/etc/certificate /etc/sshd_config /etc/sshd_config.d /etc/sshd_config.d/old"
     );
-    // A revert would remove `/etc/certificate`, which the running app has already read. The app would then need another
-    // restart, so the restored ledger must list that restart as pending.
-    let restored = UndoLog::of(&lab.path("at-app-4/app-1")).ledger().unwrap();
-    let pending: Vec<String> = restored.owed.keys().map(ToString::to_string).collect();
-    assert_eq!(pending, ["service[app]", "service[ssh]"]);
+    // A revert removes `/etc/certificate`, which the running app has already read. So its restart must be pending.
+    let identity = HostIdentity {
+        cluster: "shop".to_owned(),
+        host: "app-1".parse().unwrap(),
+        machine: None,
+    };
+    let mut store = Store::open(&lab.path("at-app-4/app-1"), &identity, &Takeover::default(), "anna").unwrap();
+    let is_pending = |store: &Store| store.ledger().owed.contains_key(&"service[app]".parse().unwrap());
+    assert!(!is_pending(&store));
+    let stopped = ConvergeOptions::default();
+    stopped.control.stop();
+    let app = Cluster::new("x")
+        .hosts(host("a").role(CertifiedApp))
+        .build()
+        .unwrap()
+        .compile()
+        .unwrap();
+    converge(
+        &app.hosts[0].catalog,
+        &FakeSystem::new(),
+        &mut store,
+        &stopped,
+        &mut drop,
+    );
+    assert!(is_pending(&store));
 }
 
 #[test]
-fn host_stays_unconfirmed_after_failed_ssh_test() {
+fn failed_login_leaves_no_host_armed() {
     let lab = Lab::of_cluster("coordinated");
     let options = [
         "--confirm=5s",
@@ -227,20 +251,16 @@ fn host_stays_unconfirmed_after_failed_ssh_test() {
         "--max-failures=1",
         "--set=has_neighbors=true",
     ];
-    let ran = run_apply_with_fake_ssh(&lab, &options, Some("app-4")).expect(5);
-    assert_eq!(confirmation_events(&ran, "app-4"), "armed", "{ran}");
-    let revert = pending_revert(&lab, "app-4").unwrap();
-    assert!(
-        revert.contains("/etc/release") && revert.contains("/etc/cache"),
-        "{revert}\n{ran}"
-    );
+    let ran = run_apply_with_fake_ssh(&lab, &options, Some("app-4")).expect(4);
+    assert!(ran.stdout.contains("a new login fails after the changes"), "{ran}");
+    assert_eq!(HOSTS.map(|host| pending_revert(&lab, host)), [const { None }; 5]);
 }
 
 #[test]
 fn turn_is_not_confirmed_if_disk_flush_fails() {
     let lab = Lab::of_cluster("coordinated");
     std::fs::write(lab.path("broken-disks"), "").unwrap();
-    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=60s", "--format=json"], None).expect(4);
+    let ran = run_apply_with_fake_ssh(&lab, &["--set=has_neighbors=true", "--format=json"], None).expect(4);
     assert!(!ran.stdout.contains("turn_confirmed"), "{ran}");
     assert!(ran.stdout.contains(r#"{"Failed":"cannot flush the disk"#), "{ran}");
 }
@@ -250,8 +270,8 @@ fn reverted_turn_is_confirmed_before_its_drain_ends() {
     let lab = Lab::of_cluster("coordinated");
     let options = [
         "--confirm=60s",
-        "--revert-failed",
         "--set=release=broken",
+        "--set=has_neighbors=true",
         "--format=json",
     ];
     let ran = run_apply_with_fake_ssh(&lab, &options, None).expect(4);
@@ -263,9 +283,8 @@ fn reverted_turn_is_confirmed_before_its_drain_ends() {
 #[test]
 fn reverted_host_stays_drained_if_it_is_unconfirmed() {
     let lab = Lab::of_cluster("coordinated");
-    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s", "--revert-failed"], Some("app-1")).expect(5);
+    let ran = run_apply_with_fake_ssh(&lab, &["--confirm=5s"], Some("app-1")).expect(4);
     for text in ["restored /etc/release", "app-1: still drained by lb"] {
         assert!(ran.stdout.contains(text), "{ran}");
     }
-    assert!(pending_revert(&lab, "app-1").is_some());
 }

@@ -192,7 +192,10 @@ fn planned_reload_does_not_allow_restart() {
         ..OLD_SERVER
     });
     let system = system.failing_at(2);
-    let options = ConvergeOptions::default();
+    let options = ConvergeOptions {
+        keeps_failed: true,
+        ..ConvergeOptions::default()
+    };
     assert_eq!(
         converge(&other, &system, &mut store, &options, &mut |_| {}).refreshes_failed,
         1

@@ -1,13 +1,12 @@
-//! Tests that `apply --confirm` reverts the changes of a run that is not confirmed.
+//! Tests the revert of a run that no new login confirms.
 
-use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo, undo_log};
-use mesos_iac::fleet::FleetEvent;
+use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::plan::{lasting, lasting_text, plan};
 use mesos_iac::prelude::*;
-use mesos_iac::report::{Paint, Reporter as _, RunReporter};
 use mesos_iac::state::{Armed, HostIdentity, StateError, Store, Takeover, UndoLog};
 use mesos_iac::system::FakeSystem;
 use mesos_iac::{HostName, HumanDuration, Ledger, Mode as Bits, UnitAction};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::time::Duration;
 
@@ -64,18 +63,23 @@ fn open_store(state: &Path) -> Result<Store, StateError> {
     Store::open(state, &identity, &Takeover::default(), "anna@workstation")
 }
 
+/// Applies the catalog without a controller, so that the run reverts itself.
 fn apply_without_confirming(state: &Path, system: &FakeSystem) -> Vec<Event> {
-    apply_to_store(open_store(state).unwrap(), system)
+    apply_to_store(open_store(state).unwrap(), system, usize::MAX)
 }
 
-fn apply_to_store(mut store: Store, system: &FakeSystem) -> Vec<Event> {
+/// Unwinds at the event with the index `last`, as if the agent had died.
+fn apply_to_store(mut store: Store, system: &FakeSystem, last: usize) -> Vec<Event> {
     let within = HumanDuration(Duration::from_secs(60));
     let options = ConvergeOptions {
-        confirm: Some(Armed::new("anna@workstation".to_owned(), "token".to_owned(), within, 0)),
+        confirm: Some(Armed::new("anna@workstation".to_owned(), within, 0)),
         ..ConvergeOptions::default()
     };
     let mut events = Vec::new();
     converge(&catalog(), system, &mut store, &options, &mut |event| {
+        if events.len() == last {
+            resume_unwind(Box::new(()));
+        }
         events.push(event);
     });
     events
@@ -142,181 +146,114 @@ fn irreversible_changes_are_listed_in_the_plan() {
         ]
     );
     let text = lasting_text(&catalog, &plan).unwrap();
-    assert!(text.starts_with("`--confirm` cannot revert these changes: "), "{text}");
-    for (command, is_verbose, expected) in [
-        ("apply", false, ": 5 resources; `-v` lists them"),
-        ("apply", true, &text),
-        ("plan", false, &text),
-    ] {
-        let (mut out, host) = (Vec::new(), HostName::new("a").unwrap());
-        let event = Event::Noted(text.clone());
-        RunReporter::new(&mut out, Paint::plain(), &[], is_verbose, command, false)
-            .take(&FleetEvent::Host { host, event })
-            .unwrap();
-        assert!(String::from_utf8(out).unwrap().contains(expected), "{command}");
-    }
+    assert!(text.starts_with("a revert would keep these changes: "), "{text}");
 }
 
-#[test]
-fn failed_change_is_not_listed_as_staying() {
-    let mut failures = 0;
-    for nth in 1..20 {
-        let directory = tempfile::tempdir().unwrap();
-        let events = apply_without_confirming(directory.path(), &host_before_run().failing_at(nth));
-        let is_failed_package = |event: &Event| matches!(event, Event::ResourceFinished { id, outcome: Outcome::Failed(_), .. } if id.key == "nftables" && id.kind.as_str() == "core.package");
-        if events.iter().any(is_failed_package) {
-            failures += 1;
-            assert!(!format!("{events:?}").contains("these changes stay"), "{events:?}");
-        }
-    }
-    assert!(failures > 0);
+/// Returns the actions of the run's revert, which must be complete.
+#[track_caller]
+fn actions_of_revert(events: &[Event]) -> String {
+    let actions = events.iter().find_map(|event| match event {
+        Event::RunReverted {
+            actions,
+            is_whole: true,
+            ..
+        } => Some(actions.join("\n")),
+        _ => None,
+    });
+    actions.unwrap_or_else(|| panic!("{events:#?}"))
 }
 
 #[test]
 fn revert_restores_everything_except_packages() {
-    let directory = tempfile::tempdir().unwrap();
-    let system = host_before_run();
+    let (directory, system) = (tempfile::tempdir().unwrap(), host_before_run());
     let before = revertible_state(&system);
-    let events = apply_without_confirming(directory.path(), &system);
-    assert_ne!(revertible_state(&system), before);
-    assert!(
-        events.iter().any(|event| matches!(event, Event::Armed(_))),
-        "{events:?}"
-    );
-    let note = "these changes stay even if the host reverts the run: package[nftables]";
-    assert!(events.contains(&Event::Noted(note.to_owned())), "{events:?}");
-
-    let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
-    let restarts = |system: &FakeSystem| system.machine().actions.get("restart ssh.service").copied();
-    let restarted = restarts(&system);
-    let undone = undo(&steps, &system, UndoOptions::default());
-    assert_eq!(revertible_state(&system), before, "{undone:#?}");
-    assert!(undone.is_whole, "{undone:#?}");
+    let actions = actions_of_revert(&apply_without_confirming(directory.path(), &system));
+    assert_eq!(revertible_state(&system), before, "{actions}");
+    assert!(actions.ends_with("these changes stay: package[nftables]"), "{actions}");
     assert_eq!(
-        restarts(&system),
-        restarted.map(|times| times + 1),
+        system.machine().actions["restart ssh.service"],
+        2,
         "sshd reads its old file again"
-    );
-    // If a revert is interrupted, it is later repeated from the start. Reverting twice must therefore give the same
-    // state as reverting once.
-    undo(&steps, &system, UndoOptions::default());
-    assert_eq!(revertible_state(&system), before);
-}
-
-#[test]
-fn run_can_be_reverted_after_each_of_its_changes() {
-    let change_count = {
-        let directory = tempfile::tempdir().unwrap();
-        let system = host_before_run();
-        let changes_before = system.changes();
-        apply_without_confirming(directory.path(), &system);
-        system.changes() - changes_before
-    };
-    for nth in 1..=2 * change_count {
-        let directory = tempfile::tempdir().unwrap();
-        let system = host_before_run();
-        let before = revertible_state(&system);
-        let changes_before = system.changes();
-        let system = system.failing_at(changes_before + nth);
-        let events = apply_without_confirming(directory.path(), &system);
-        let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
-        let mut undone = undo(&steps, &system, UndoOptions::default());
-        if !undone.is_whole {
-            // If `nth` is beyond the run's last change, the simulated failure hits the revert instead. A second revert
-            // must then complete the work.
-            undone = undo(&steps, &system, UndoOptions::default());
-        }
-        assert!(undone.is_whole);
-        assert_eq!(
-            revertible_state(&system),
-            before,
-            "change {nth} of {change_count} failed: {events:#?} {undone:#?}"
-        );
-    }
-}
-
-#[test]
-fn next_run_reverts_an_unconfirmed_run() {
-    let directory = tempfile::tempdir().unwrap();
-    let system = host_before_run();
-    let before = revertible_state(&system);
-    apply_without_confirming(directory.path(), &system);
-    let waiting = UndoLog::of(directory.path()).wait_for_confirmation().unwrap();
-    let result = open_store(directory.path()).unwrap_err();
-    assert_eq!(result, StateError::Unconfirmed("anna@workstation".to_owned()));
-    // Simulate the death of the process that waits for the confirmation.
-    drop(waiting);
-    let mut store = open_store(directory.path()).unwrap();
-    let empty = Catalog {
-        entries: Vec::new(),
-        ..catalog()
-    };
-    let (mut notes, mut orphans) = (Vec::new(), 0);
-    converge(
-        &empty,
-        &system,
-        &mut store,
-        &ConvergeOptions::default(),
-        &mut |event| match event {
-            Event::Noted(note) => notes.push(note),
-            Event::OrphanFinished { .. } => orphans += 1,
-            _ => {}
-        },
-    );
-    assert_eq!(revertible_state(&system), before, "{notes:#?}");
-    // The catalog is empty, so any resource still in the ledger would be an orphan. There must be none, because the
-    // revert also removed the unconfirmed run's resources from the ledger.
-    assert_eq!((orphans, store.ledger().owned.len()), (0, 0));
-    assert!(
-        notes[0].starts_with("an earlier run was not confirmed over a new connection, so it was reverted"),
-        "{notes:#?}"
     );
     assert_eq!(UndoLog::of(directory.path()).armed().unwrap(), None);
 }
 
-/// If a revert cannot flush the restored files to disk, it must keep the undo log, because a crash could still lose the
-/// restored content.
 #[test]
-fn undo_log_is_kept_if_the_disk_is_not_flushed() {
-    let directory = tempfile::tempdir().unwrap();
-    let system = host_before_run();
-    let before = revertible_state(&system);
-    apply_without_confirming(directory.path(), &system);
-    let system = system.failing_to_sync();
-    let log = UndoLog::of(directory.path());
-    let mut owned = None;
-    let notes = undo_log(&log, &system, UndoOptions::default(), &mut |ledger| {
-        owned = Some(ledger.owned.len());
-        Ok(())
-    });
-    assert_eq!((revertible_state(&system), owned), (before, Some(0)));
-    let kept = directory.path().join("undo/not-undone");
-    let first = format!(
-        "an earlier run was not confirmed over a new connection, so it was reverted; the previous state is \
-         stored in {}",
-        kept.display()
+fn run_is_reverted_whichever_change_fails() {
+    let (directory, system) = (tempfile::tempdir().unwrap(), host_before_run());
+    let (first, before) = (system.changes(), revertible_state(&system));
+    let options = ConvergeOptions::default();
+    converge(
+        &catalog(),
+        &system,
+        &mut open_store(directory.path()).unwrap(),
+        &options,
+        &mut drop,
     );
-    assert_eq!(notes.first(), Some(&first));
-    assert!(
-        notes
-            .last()
-            .unwrap()
-            .starts_with("the restored files may be lost in a power failure: cannot flush the disk"),
-        "{notes:#?}"
-    );
-    assert!(std::fs::read_to_string(kept).unwrap().contains("/etc/ssh/sshd_config"));
-    assert_eq!(log.armed().unwrap(), None);
+    for nth in 1..=system.changes() - first {
+        let (directory, system) = (tempfile::tempdir().unwrap(), host_before_run().failing_at(nth));
+        let events = apply_without_confirming(directory.path(), &system);
+        assert_eq!(revertible_state(&system), before, "{nth}: {events:#?}");
+    }
 }
 
 #[test]
-fn run_without_undo_log_changes_nothing() {
+fn next_run_reverts_a_run_that_has_died() {
+    let events = apply_without_confirming(tempfile::tempdir().unwrap().path(), &host_before_run());
+    let position = |matches: fn(&Event) -> bool| events.iter().position(matches).unwrap();
+    let armed = position(|event| matches!(event, Event::Armed(_)));
+    for last in armed..position(|event| matches!(event, Event::RunReverted { .. })) {
+        let (directory, system) = (tempfile::tempdir().unwrap(), host_before_run());
+        let (state, before) = (directory.path(), revertible_state(&system));
+        catch_unwind(AssertUnwindSafe(|| {
+            apply_to_store(open_store(state).unwrap(), &system, last)
+        }))
+        .unwrap_err();
+        let guard = UndoLog::of(state).wait_for_confirmation().unwrap();
+        assert_eq!(
+            open_store(state).unwrap_err(),
+            StateError::Unconfirmed("anna@workstation".to_owned())
+        );
+        drop(guard);
+
+        let (mut store, mut notes) = (open_store(state).unwrap(), Vec::new());
+        let empty = Catalog {
+            entries: Vec::new(),
+            ..catalog()
+        };
+        converge(&empty, &system, &mut store, &ConvergeOptions::default(), &mut |event| {
+            notes.push(event)
+        });
+        assert_eq!(revertible_state(&system), before, "{last}: {notes:#?}");
+        assert!(format!("{notes:?}").contains("was not confirmed over a new connection, so it was reverted"));
+        let managed = Vec::from_iter(store.ledger().owned.keys().map(ToString::to_string));
+        assert!(managed.iter().all(|id| !id.contains("/etc/")), "{last}: {managed:?}");
+    }
+}
+
+/// A crash could still lose the restored content.
+#[test]
+fn undo_log_is_kept_if_the_disk_is_not_flushed() {
+    let (directory, system) = (tempfile::tempdir().unwrap(), host_before_run().failing_to_sync());
+    let before = revertible_state(&system);
+    let actions = actions_of_revert(&apply_without_confirming(directory.path(), &system));
+    assert_eq!(revertible_state(&system), before);
+    let kept = directory.path().join("undo/not-undone");
+    assert!(
+        actions.contains("may be lost in a power failure") && actions.ends_with(kept.to_str().unwrap()),
+        "{actions}"
+    );
+    assert!(std::fs::read_to_string(kept).unwrap().contains("/etc/ssh/sshd_config"));
+}
+
+#[test]
+fn run_without_undo_log_leaves_sshd_alone() {
     let directory = tempfile::tempdir().unwrap();
     let system = host_before_run();
-    let changes = system.changes();
     let store = open_store(directory.path()).unwrap();
     // Block the path of the `undo` directory with a file, so that the run cannot write its undo log.
     std::fs::write(directory.path().join("undo"), "").unwrap();
-    let events = apply_to_store(store, &system);
+    let events = apply_to_store(store, &system, usize::MAX);
     let failed = |event: &Event| {
         matches!(
             event,
@@ -327,5 +264,7 @@ fn run_without_undo_log_changes_nothing() {
         )
     };
     assert!(events.iter().any(failed), "{events:?}");
-    assert_eq!(system.changes(), changes);
+    let is_risky = |event: &Event| matches!(event, Event::ResourceFinished { id, outcome: Outcome::Changed(_), .. } if id.key.contains("ssh") || id.key == "/etc/nftables.conf");
+    assert!(!events.iter().any(is_risky), "{events:?}");
+    assert!(!system.machine().actions.contains_key("restart ssh.service"));
 }

@@ -71,16 +71,25 @@ fn read_attribute(content: &[u8], key: &str) -> (serde_json::Value, String) {
 
 #[test]
 fn tables_are_read_in_the_encodings_of_excel() {
-    let (value, warnings) = read_attribute(b"target;note\r\nweb-1;B\xfcro\r\n", "note");
-    assert_eq!(value, "Büro");
-    assert!(warnings.contains("Windows-1252"), "{warnings}");
+    let ran = import(
+        "stacki",
+        &[
+            ("hosts.csv", HOST_TABLE),
+            ("values.csv", b"target;note\r\nweb-1;B\xfcro\r\n"),
+        ],
+    )
+    .expect(1);
+    assert!(
+        ran.stderr.contains("line 2 is not valid UTF-8; save the file as UTF-8"),
+        "{ran}"
+    );
 
     let utf16: Vec<u8> = "\u{feff}target\tnote\r\nweb-1\tBüro\r\n"
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
         .collect();
     assert_eq!(read_attribute(&utf16, "note").0, "Büro");
-    for table in [&utf16[..], b"target;note\r\nweb-1;B\xfcro\r\n"] {
+    for table in [&utf16[..], "\u{feff}target;note\r\nweb-1;Büro\r\n".as_bytes()] {
         let ran = import("stacki", &[("hosts.csv", HOST_TABLE), ("values.csv", table)]).expect(0);
         assert!(ran.stdout.contains("Büro"), "{ran}");
     }
@@ -117,8 +126,8 @@ fn hash_sign_drops_no_row_of_data() {
 }
 
 #[test]
-fn inventory_with_latin1_and_ipv6_host_is_read() {
-    let inventory = ansible::read(saved(b"[web]\n# B\xfcro\n2001:db8::1\n").path()).unwrap();
+fn inventory_with_ipv6_host_is_read() {
+    let inventory = ansible::read(saved(b"[web]\n2001:db8::1\n").path()).unwrap();
     let cluster = Cluster::new("lab").hosts(inventory.group("all")).build().unwrap();
     assert_eq!(cluster.hosts()[0].name().as_str(), "2001-db8-0-0-0-0-0-1");
     assert_eq!(cluster.hosts()[0].reached_at(), "2001:db8::1");
@@ -237,8 +246,8 @@ fn wrong_inputs_and_ssh_files_name_the_cause() {
     for (arguments, text) in [
         ("check --inputs log", "expected at most 16 MiB"),
         ("check --inputs dotted.toml", "[host.\"web-1.example.com\"]"),
-        ("plan --inputs local.toml --ssh-config hosts", "hosts:3"),
-        ("plan --inputs local.toml --ssh-config colon", "colon:2"),
+        ("plan --inputs local.toml --ssh-config hosts", "hosts: line 3"),
+        ("plan --inputs local.toml --ssh-config colon", "colon: line 2"),
     ] {
         let ran = lab.run(&arguments.split(' ').collect::<Vec<_>>()).expect(1);
         assert!(ran.stderr.contains(text), "{ran}");

@@ -1,11 +1,11 @@
 //! Tests of edits, which are resources that manage part of a file. The tests need no real host.
 
 use crate::compile::catalogs::{compile, compile_errors, resource_order};
-use mesos_iac::converge::{ConvergeOptions, Event, UndoOptions, converge, undo};
+use mesos_iac::converge::{ConvergeOptions, Event, converge};
 use mesos_iac::kinds::BlockBuilder;
 use mesos_iac::plan::{Because, Plan, Planned, change_text, lasting, plan};
 use mesos_iac::prelude::*;
-use mesos_iac::state::{Armed, HostIdentity, Store, Takeover, UndoLog};
+use mesos_iac::state::{Armed, HostIdentity, Store, Takeover};
 use mesos_iac::system::{FakeSystem, PlanningSystem};
 use mesos_iac::testing::FakeHost;
 use mesos_iac::{HostName, HumanDuration};
@@ -455,16 +455,15 @@ fn unconfirmed_edits_are_reverted() {
     };
     let mut store = Store::open(directory.path(), &identity, &Takeover::default(), "anna").unwrap();
     let within = HumanDuration(Duration::from_secs(60));
+    // No controller confirms the run, so it reverts itself.
     let options = ConvergeOptions {
-        confirm: Some(Armed::new("anna".to_owned(), "token".to_owned(), within, 0)),
+        confirm: Some(Armed::new("anna".to_owned(), within, 0)),
         ..ConvergeOptions::default()
     };
     assert_eq!(
         converge(edits, &machine.system, &mut store, &options, &mut drop).changed,
         2
     );
-    let (steps, _) = UndoLog::of(directory.path()).steps().unwrap();
-    undo(&steps, &machine.system, UndoOptions::default());
     assert_eq!(machine.system.text(EDITED_FILE).unwrap(), "a\n");
 }
 

@@ -2,10 +2,10 @@
 //! entries, and a revert must restore them.
 
 use crate::compile::catalogs::{compile, compile_errors};
-use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
+use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
-use mesos_iac::state::{Armed, HostIdentity, Store, Takeover, UndoLog};
+use mesos_iac::state::{Armed, HostIdentity, Store, Takeover};
 use mesos_iac::system::{FakeSystem, Sandbox};
 use mesos_iac::{HostName, HumanDuration, Ledger, ResourceId};
 use std::time::Duration;
@@ -190,15 +190,12 @@ fn revert_restores_removed_entries() {
     };
     let mut store = Store::open(temporary.path(), &identity, &Takeover::default(), "anna@workstation").unwrap();
     let within = HumanDuration(Duration::from_secs(60));
+    // No controller confirms the run, so it reverts itself.
     let options = ConvergeOptions {
-        confirm: Some(Armed::new("anna@workstation".to_owned(), "token".to_owned(), within, 0)),
+        confirm: Some(Armed::new("anna@workstation".to_owned(), within, 0)),
         ..ConvergeOptions::default()
     };
     changed_resources(&run(&catalog, &system, &mut store, &options));
-    assert_ne!(state(&system), before);
-    let (steps, _) = UndoLog::of(temporary.path()).steps().unwrap();
-    let undone = undo(&steps, &system, UndoOptions::default());
-    assert!(undone.is_whole, "{undone:?}");
     assert_eq!(state(&system), before);
 }
 

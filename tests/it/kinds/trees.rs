@@ -1,10 +1,10 @@
 //! Tests of copies, directory trees and file attributes. They need no real host.
 
 use crate::compile::catalogs::{compile, compile_errors, resource_order};
-use mesos_iac::converge::{ConvergeOptions, Event, Outcome, UndoOptions, converge, undo};
+use mesos_iac::converge::{ConvergeOptions, Event, Outcome, converge};
 use mesos_iac::plan::{Planned, plan};
 use mesos_iac::prelude::*;
-use mesos_iac::state::{Armed, HostIdentity, Store, Takeover, UndoLog};
+use mesos_iac::state::{Armed, HostIdentity, Store, Takeover};
 use mesos_iac::system::{FakeSystem, Sandbox};
 use mesos_iac::{HostName, HumanDuration, Ledger, PathKind};
 use std::fs;
@@ -381,15 +381,13 @@ fn revert_restores_the_target_of_a_copy() {
     };
     let mut store = Store::open(place.path(), &identity, &Takeover::default(), "anna").unwrap();
     let within = HumanDuration(Duration::from_secs(60));
+    // No controller confirms the run, so it reverts itself.
     let options = ConvergeOptions {
-        confirm: Some(Armed::new("anna".to_owned(), "token".to_owned(), within, 0)),
+        confirm: Some(Armed::new("anna".to_owned(), within, 0)),
         ..ConvergeOptions::default()
     };
     let catalog = catalog(recipe!(copy("/srv/b").from("/srv/a").exclusive()));
-    converge(&catalog, &system, &mut store, &options, &mut |_| {});
-    assert_eq!(entry_names(&system, "/srv/b"), ["d", "x"]);
-    let (steps, _) = UndoLog::of(place.path()).steps().unwrap();
-    assert!(undo(&steps, &system, UndoOptions::default()).is_whole);
+    assert_eq!(converge(&catalog, &system, &mut store, &options, &mut drop).changed, 1);
     assert_eq!(entry_names(&system, "/srv/b"), ["e", "x"]);
     assert_eq!(
         ["/srv/b/x", "/srv/b/e/z"].map(|at| system.text(at).unwrap()),

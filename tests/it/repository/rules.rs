@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// Layer of each module of the engine. A module may import only modules with the same or a lower number. For example,
 /// `agent` may use `converge`, but `converge` may not use `agent`.
-const LAYERS: [(&str, u8); 39] = [
+const LAYERS: [(&str, u8); 40] = [
     ("workers", 0),
     ("words", 0),
     ("atomic_file", 0),
@@ -22,6 +22,7 @@ const LAYERS: [(&str, u8); 39] = [
     ("network", 0),
     ("os", 0),
     ("random", 0),
+    ("text", 0),
     ("model", 10),
     ("kinds", 10),
     ("mirror", 15),

@@ -32,8 +32,7 @@ impl Declares for App {
         if cx.get(Settings::HAS_EXTRA)? {
             files.push(cx.add(file("/etc/app.extra").content("extra\n")));
         }
-        let app = cx.add(service("app").enabled().running().restart_on(files));
-        cx.add(safeguard("app-restart").restores_files().before(app));
+        cx.add(service("app").enabled().running().restart_on(files));
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use mesos_iac::transport::{Method, SshOptions};
+use mesos_iac::transport::{Method, SshConfig, SshOptions};
 use tempfile::TempDir;
 
 use super::agent::SshAgent;
@@ -94,9 +94,12 @@ fn log_in_through_agent(has_certificate: bool) {
             agent_socket: Some(agent.socket.clone()),
             ..authority.options_with_key(&key)
         };
+        let config = SshConfig::new(Some(Path::new("none")), None).unwrap();
         on_ssh_thread(async || {
             for method in SSH_CLIENTS {
-                let outcome = try_connect(method, &authority.sshd.target(), &options).await;
+                let route = config.route(method, &authority.sshd.target(), &options).unwrap();
+                let session = route.log_in(method).await.unwrap();
+                let outcome = session.exec("true").await.unwrap().capture(b"", 0).await;
                 assert!(outcome.is_ok(), "{kind} {method:?}: {}", outcome.unwrap_err());
             }
         });

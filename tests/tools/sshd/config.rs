@@ -2,11 +2,11 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use mesos_iac::transport::{LocalUser, Route, SshConfig, SshConfigError, SshOptions, Target};
+use mesos_iac::transport::{Method, Route, SshConfig, SshOptions, Target, TransportError};
 use tempfile::TempDir;
 
 use super::server::current_user;
@@ -26,22 +26,23 @@ impl Home {
     }
 
     /// Writes a file in `.ssh`. `HERE` in the text is replaced by the path of `.ssh`.
-    fn write(&self, name: &str, text: &str) {
+    pub(crate) fn write(&self, name: &str, text: &str) {
         fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
         fs::write(self.path(name), text.replace("HERE/", self.path("").to_str().unwrap())).unwrap();
         fs::set_permissions(self.path(name), fs::Permissions::from_mode(0o600)).unwrap();
     }
 
-    pub(crate) fn read_config(&self) -> Result<SshConfig, SshConfigError> {
-        let variable = |name: &str| (name == "VAULT").then(|| "/vault".to_owned());
-        SshConfig::read(
-            None,
-            LocalUser::new(current_user(), Some(self.0.path().into()), variable),
-        )
+    pub(crate) fn route_with(&self, target: &Target, options: &SshOptions) -> Result<Route, TransportError> {
+        let options = SshOptions {
+            openssh_config: Some(self.path("config")),
+            ..options.clone()
+        };
+        let config = SshConfig::new(options.openssh_config.as_deref(), Some(self.0.path().into())).unwrap();
+        config.route(Method::Libssh2, target, &options)
     }
 
-    pub(crate) fn route(&self, address: &str) -> Result<Route, SshConfigError> {
-        self.read_config()?.route(&target(address), &options())
+    pub(crate) fn route(&self, address: &str) -> Result<Route, TransportError> {
+        self.route_with(&target(address), &options())
     }
 }
 
@@ -79,27 +80,27 @@ const CONFIG: &str = r#"
 IgnoreUnknown UseKeychain
 UseKeychain yes
 Include HERE/conf.d/*.conf HERE/missing
-IdentityFile /keys/first
+IdentityFile HERE/first
 Host web-? !web-3 "quoted"
     HostName %h.Example.test # a comment
     port=2201
-    IdentityFile "/keys/with space"
+    IdentityFile "HERE/with space"
     ProxyJump ssh://anna@gate:2200
 Host web-*
 	USER = 'deploy'
     Port 2202
-    IdentityFile /keys/escaped\ space
-    IdentityAgent ${VAULT}/%h-%n-%p-%r-%u-%i-%L-%k-%%
+    IdentityFile HERE/escaped\ space
+    IdentityAgent /vault/%h-%n-%p-%r-%u-%i-%L-%k-%%
 Host !db
     Port 1
 Host db
     Include HERE/db
     ProxyCommand none
-    IdentityFile /keys/a#b
+    IdentityFile HERE/a#b
 Host UPPER
     HostName 2001:db8::1
 Match host *.example.test,!web-2.* user deploy
-    IdentityFile /keys/matched
+    IdentityFile HERE/matched
 Match originalhost DB,cache !localuser no-such-user
     User postgres
     ProxyJump bert@[2001:db8::2]:2203
@@ -108,16 +109,19 @@ Match exec "false" host never
 Match exec "true"
     ForwardAgent no
 Host *.example.test
-    IdentityFile /keys/final
+    IdentityFile HERE/final
 Match all
     User everyone
-    IdentityFile /keys/first
+    IdentityFile HERE/first
 "#;
 
 #[test]
 fn resolved_settings_match_openssh() {
     for ending in ["", "Match final host 192.0.2.*\n Port 2204\n HostName late\n"] {
         let home = Home::new(&format!("{CONFIG}{ending}"));
+        for key in ["first", "with space", "escaped space", "a#b", "matched", "final"] {
+            home.write(key, "");
+        }
         home.write("conf.d/b.conf", "Host included\r\n Port 2206\r\n User b\r\n");
         home.write("conf.d/a.conf", "Host included\n Port 2205\n");
         home.write("conf.d/.hidden.conf", "Port 3\n");
@@ -128,7 +132,6 @@ fn resolved_settings_match_openssh() {
                 .args(["-G", "-F"])
                 .arg(home.path("config"))
                 .arg(name)
-                .env("VAULT", "/vault")
                 .output()
                 .unwrap();
             assert!(output.status.success(), "{output:?}");
@@ -165,20 +168,22 @@ fn explicit_settings_override_the_file() {
         known_hosts: vec!["/b".into()],
         ..options()
     };
-    let route = home.read_config().unwrap().route(&target, &options).unwrap();
+    let route = home.route_with(&target, &options).unwrap();
     assert_eq!(hop_logins(&route), ["b@for-b:2"]);
-    assert_eq!(*route.options(), options);
+    assert_eq!(
+        (&route.options().identities, &route.options().known_hosts),
+        (&options.identities, &options.known_hosts)
+    );
 }
 
 #[test]
 fn paths_are_resolved_from_the_home_directory() {
-    let home = Home::new("Include one ~/.ssh/two");
-    home.write("one", "Host a\nIdentityFile ~/.ssh/%h\nIdentityAgent $VAULT");
-    home.write("two", "Host a\nIdentityFile %d/.ssh/%r");
-    home.write("id_rsa", "");
+    let home = Home::new("Host a\nIdentityFile ~/.ssh/%h\nIdentityFile %d/.ssh/%r");
+    for key in ["id_rsa", "a", "root"] {
+        home.write(key, "");
+    }
     let route = home.route("a").unwrap();
     assert_eq!(route.options().identities, [home.path("a"), home.path("root")]);
-    assert_eq!(route.options().agent_socket.as_deref(), Some(Path::new("/vault")));
     assert_eq!(home.route("b").unwrap().options().identities, [home.path("id_rsa")]);
 }
 
@@ -193,49 +198,29 @@ fn only_first_hop_uses_its_own_proxy_jump() {
 }
 
 #[test]
-fn invalid_config_is_reported_with_line_number() {
-    for (text, reason) in [
-        ("Port 65536", "expected a port"),
-        ("User", "missing value"),
-        ("User a b", "expected one value"),
-        ("User \"a", "missing closing quote"),
-        ("HostName -x", "starts with '-'"),
-        ("IdentitiesOnly maybe", "expected `yes` or `no`"),
-        ("IdentityFile ${UNSET}/a", "UNSET is not set"),
-        ("IdentityFile %C", "the token %C"),
-        ("Include config", "include itself"),
-        ("ProxyJump gate", "a loop"),
-        ("ProxyJump a,,b", "empty"),
-        ("ProxyJump ::1", "brackets"),
-        ("Match host", "missing value"),
-        (
-            "CanonicalDomains test\nCanonicalizeHostname yes",
-            "support CanonicalDomains",
-        ),
-    ] {
-        let error = Home::new(&format!("\n{text}")).route("web").unwrap_err().to_string();
-        assert!(error.contains(reason) && error.contains("config:2"), "{text}: {error}");
-    }
-}
-
-#[test]
-fn only_hosts_needing_a_local_command_fail() {
-    let home = Home::new("Host a\nProxyCommand touch HERE/ran\nMatch exec \"touch HERE/ran\" host b\nPort 2");
-    for host in ["a", "b"] {
-        assert!(home.route(host).unwrap_err().hint().contains("--transport openssh"));
-    }
-    assert_eq!(hop_logins(&home.route("c").unwrap()), ["root@c:22"]);
-    assert!(!home.path("ran").exists());
-}
-
-#[test]
-fn world_writable_file_is_rejected() {
-    let home = Home::new("");
-    fs::set_permissions(home.path("config"), fs::Permissions::from_mode(0o666)).unwrap();
-    assert!(
-        home.read_config()
-            .unwrap_err()
-            .to_string()
-            .contains("all users may write")
+fn defaults_do_not_override_a_final_block() {
+    let home = Home::new("Match final host web\nUser deploy\nUserKnownHostsFile /keys/web");
+    let [web, other] = ["web", "other"].map(|name| home.route(name).unwrap());
+    assert_eq!(
+        [hop_logins(&web), hop_logins(&other)],
+        [["deploy@web:22"], ["root@other:22"]]
     );
+    assert_eq!(web.options().known_hosts[0], PathBuf::from("/keys/web"));
+    assert_eq!(other.options().known_hosts[0], home.path("known_hosts"));
+}
+
+#[test]
+fn login_may_have_a_domain() {
+    assert_eq!(
+        Home::new(r"User CORP\anna").route("web").unwrap().target().login(),
+        r"CORP\anna"
+    );
+}
+
+#[test]
+fn invalid_config_is_reported_with_line_number() {
+    for text in ["Port 65536", "User", "IdentitiesOnly maybe", "Hosts web"] {
+        let error = Home::new(&format!("\n{text}")).route("web").unwrap_err().to_string();
+        assert!(error.contains("config") && error.contains("line 2"), "{text}: {error}");
+    }
 }

@@ -102,12 +102,9 @@ fn each_hop_is_verified_before_its_login() {
             host_keys: vec![web.fingerprint("rsa")],
             ..target("web")
         };
-        connect_and_check_echo(
-            &home.read_config().unwrap().route(&pinned, &options()).unwrap(),
-            b"pinned",
-        )
-        .await
-        .unwrap();
+        connect_and_check_echo(&home.route_with(&pinned, &options()).unwrap(), b"pinned")
+            .await
+            .unwrap();
     });
 }
 
@@ -154,7 +151,7 @@ fn jump_host_timeout_also_fails_queued_hosts() {
     );
     let mut options = options();
     options.connect_timeout = Duration::from_secs(1);
-    let route = home.read_config().unwrap().route(&target("web"), &options).unwrap();
+    let route = home.route_with(&target("web"), &options).unwrap();
     on_ssh_thread(async || {
         let start = |route| tokio::task::spawn_local(async move { connect_and_check_echo(&route, b"").await });
         let tasks: Vec<_> = std::iter::repeat_n(route, 25).map(start).collect();

@@ -6,6 +6,7 @@ mod certificates;
 mod config;
 mod exec;
 mod failures;
+mod handover;
 mod host_keys;
 mod impostor;
 mod jumps;

@@ -2,9 +2,11 @@
 //! that many resources share is sent only once.
 
 use super::frame::Frame;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value as Json;
 use sha2::{Digest as _, Sha256};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Minimum size, in bytes, of a text that is sent separately as a blob.
 const MIN_BLOB_BYTES: usize = 32 * 1024;
@@ -62,6 +64,46 @@ pub(crate) fn restore_large_texts(json: &mut Json, blobs: &BTreeMap<String, Vec<
         }
         Json::Array(items) => items.iter_mut().try_for_each(|item| restore_large_texts(item, blobs)),
         _ => Ok(()),
+    }
+}
+
+/// Adds the missing texts of a message that the file of their resource already has. Collects the digests of the other
+/// missing texts in `missing`. `path` is that of the surrounding resource.
+pub(super) fn load_from_files(
+    json: &Json,
+    path: Option<&str>,
+    blobs: &mut BTreeMap<String, Vec<u8>>,
+    missing: &mut BTreeSet<String>,
+) {
+    let is_file = |path: &&str| {
+        std::fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= crate::model::MOST_BYTES)
+    };
+    match json {
+        Json::Object(map) => {
+            let Some(Json::String(digest)) = map.get(DIGEST_FIELD) else {
+                let path = map.get("path").and_then(Json::as_str).or(path);
+                return map
+                    .values()
+                    .for_each(|value| load_from_files(value, path, blobs, missing));
+            };
+            if blobs.contains_key(digest) {
+                return;
+            }
+
+            let content = path.filter(is_file).and_then(|path| std::fs::read(path).ok());
+            let text =
+                content.map(|bytes| String::from_utf8(bytes).unwrap_or_else(|error| BASE64.encode(error.as_bytes())));
+            if let Some(text) = text.filter(|text| crate::model::hex(&Sha256::digest(text)) == *digest) {
+                blobs.insert(digest.clone(), text.into_bytes());
+                missing.remove(digest);
+            } else {
+                missing.insert(digest.clone());
+            }
+        }
+        Json::Array(items) => items
+            .iter()
+            .for_each(|item| load_from_files(item, path, blobs, missing)),
+        _ => {}
     }
 }
 

@@ -103,9 +103,12 @@ pub fn decode_header(header: [u8; HEADER_SIZE]) -> Result<(bool, usize), FrameEr
 }
 
 /// Compresses the JSON in encoded frames. A request that exceeds the first window of TCP costs further round trips.
+/// Passes each large blob to `withhold` instead, because the agent asks for it only if the host lacks it.
 #[cfg(feature = "controller")]
-pub(crate) fn deflate_frames(mut frames: &[u8]) -> Result<Vec<u8>, FrameError> {
+pub(crate) fn deflate_frames(mut frames: &[u8], mut withhold: impl FnMut(Vec<u8>)) -> Result<Vec<u8>, FrameError> {
     const MIN_BYTES: usize = 4096;
+    /// Size at which a blob takes longer to send than the agent takes to ask for it.
+    const MIN_WITHHELD_BYTES: usize = 128 << 10;
     let mut encoded = Vec::new();
     while let Some(frame) = Frame::read(&mut frames)? {
         match frame {
@@ -114,6 +117,7 @@ pub(crate) fn deflate_frames(mut frames: &[u8]) -> Result<Vec<u8>, FrameError> {
                 deflated[4] = DEFLATED_JSON;
                 encoded.extend(deflated);
             }
+            Frame::Blob(bytes) if bytes.len() >= MIN_WITHHELD_BYTES => withhold(bytes),
             frame => encoded.extend(encode(&frame)?),
         }
     }
@@ -214,7 +218,7 @@ mod tests {
             Frame::Json(vec![b' '; 50_000]),
             Frame::Json(b"{}".to_vec()),
         ];
-        let deflated = deflate_frames(&frames.each_ref().map(|frame| encode(frame).unwrap()).concat()).unwrap();
+        let deflated = deflate_frames(&frames.each_ref().map(|frame| encode(frame).unwrap()).concat(), drop).unwrap();
         assert!(deflated.len() < 6000);
         let mut stream = deflated.as_slice();
         assert_eq!([(); 3].map(|()| Frame::read(&mut stream).unwrap().unwrap()), frames);

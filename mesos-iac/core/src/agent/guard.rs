@@ -1,27 +1,23 @@
-//! The guard: a process on the host that reverts a `--confirm` run if no confirmation arrives.
+//! The guard: a process on the host that reverts an armed run whose agent has died.
 
 use super::recorder::record_revert;
 use super::secret_record::SecretRecord;
 use super::serve::Machinery;
-use crate::converge::{Event, RESTORED, UndoOptions, undo_log};
-use crate::kinds::File;
-use crate::model::{AfterFailure, Kind as _, LedgerRecord, RefreshAction, RefreshCause, System, Timing, invoke};
+use crate::converge::{Event, MAX_REVERT_ATTEMPTS, RESTORED, UndoOptions, pending_refresh, revert_unconfirmed};
+use crate::model::{LedgerRecord, RefreshAction, invoke};
 use crate::state::history::HistoryDirectory;
-use crate::state::{Armed, Hold, KeptReport, Reports, UndoLog, UndoStep, take_back_and_record};
-use crate::words::ResourceId;
+use crate::state::{
+    Armed, Hold, KeptReport, Reports, StateError, UndoAction, UndoLog, UndoStep, read_current_ledger, take_back,
+};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Interval at which the guard process checks whether the run has been confirmed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Maximum number of attempts to revert the changes of a run.
-const MAX_REVERT_ATTEMPTS: u32 = 5;
-
-/// Waits for a `--confirm` run to end, and then for the controller to confirm that run. Reverts the run if the
-/// confirmation does not arrive in time.
+/// Waits until the armed run is confirmed, or has ended. Reverts a run that has ended without a confirmation.
 ///
 /// # Errors
 /// The state cannot be read or written. The caller then retries.
@@ -30,28 +26,18 @@ pub(crate) fn revert_unless_confirmed(machine: &dyn Machinery) -> Result<(), Str
         return Ok(());
     };
     let log = UndoLog::of(state);
-    let armed = || log.armed().map_err(|error| error.to_string());
-    let Some(own) = armed()? else { return Ok(()) };
     // Only one guard process may wait for a confirmation at a time. If the guard of an earlier run is still running,
     // block until it exits.
     let _waiting = log.wait_for_confirmation().map_err(|error| error.to_string())?;
-    // Wait for the run to end. The run holds the host's lock until it exits or is killed, so it is enough to take that
-    // lock and release it again.
-    drop(Hold::wait(state).map_err(|error| error.to_string())?);
-    let ended = Instant::now();
-    while armed()?.is_some_and(|armed| armed.token == own.token) {
-        if ended.elapsed() >= own.within.0 {
-            return revert_run(machine, state, Some(&own), false);
+    while log.armed().map_err(|error| error.to_string())?.is_some() {
+        // The run holds the host's lock until it exits or is killed.
+        match Hold::take(state) {
+            Ok(hold) => return revert_run(machine, state, &hold, false),
+            Err(StateError::Locked(_)) => sleep(CHECK_INTERVAL),
+            Err(error) => return Err(error.to_string()),
         }
-        sleep(CHECK_INTERVAL);
     }
-    let _hold = Hold::wait(state).map_err(|error| error.to_string())?;
-    // This run no longer awaits confirmation, so remove the systemd unit that would revert it at boot. But keep the
-    // unit if a newer run now awaits confirmation.
-    match armed()? {
-        Some(_) => Ok(()),
-        None => open_system(machine)?.end_guard().map_err(|error| error.to_string()),
-    }
+    Ok(())
 }
 
 /// Reverts a run at boot, if the host rebooted while the run was still unconfirmed.
@@ -60,27 +46,20 @@ pub(crate) fn revert_unless_confirmed(machine: &dyn Machinery) -> Result<(), Str
 /// The state cannot be read or written.
 pub(crate) fn revert_at_boot(machine: &dyn Machinery) -> Result<(), String> {
     match machine.state_directory() {
-        Some(state) => revert_run(machine, state, None, true),
+        Some(state) => revert_run(
+            machine,
+            state,
+            &Hold::wait(state).map_err(|error| error.to_string())?,
+            true,
+        ),
         None => Ok(()),
     }
 }
 
-fn open_system(machine: &dyn Machinery) -> Result<Box<dyn System>, String> {
-    machine.system(BTreeMap::new()).map_err(|error| error.to_string())
-}
-
-/// Reverts the run that awaits confirmation. A guard process sets `own` to the run that it watches, so that no other
-/// run is reverted. At boot, `own` is `None`.
-fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boot: bool) -> Result<(), String> {
-    let system = open_system(machine)?;
-    let hold = Hold::wait(state).map_err(|error| error.to_string())?;
-    let log = UndoLog::of(state);
+fn revert_run(machine: &dyn Machinery, state: &Path, hold: &Hold, is_boot: bool) -> Result<(), String> {
+    let system = machine.system(BTreeMap::new()).map_err(|error| error.to_string())?;
+    let mut log = UndoLog::of(state);
     let armed = log.armed().map_err(|error| error.to_string())?;
-    // While this process waited for the host's lock, its own run may have been confirmed and a new run may have
-    // started. The undo log then has the token of the new run, which must not be reverted.
-    if armed.is_some() && own.is_some_and(|own| armed.as_ref().is_some_and(|armed| armed.token != own.token)) {
-        return Ok(());
-    }
     let mut needs_reboot = false;
     if let Some(Armed { who, began, .. }) = armed {
         let mut lines = Vec::new();
@@ -95,14 +74,10 @@ fn revert_run(machine: &dyn Machinery, state: &Path, own: Option<&Armed>, is_boo
             is_boot,
             tries: MAX_REVERT_ATTEMPTS,
         };
-        let reruns = if is_boot {
-            pending_reruns(&log.steps().unwrap_or_default().0)
-        } else {
-            Vec::new()
-        };
-        let messages = undo_log(&log, &*system, options, &mut |ledger| {
-            take_back_and_record(state, ledger, &reruns)
-        });
+        let damage = log.load(&read_current_ledger(state).unwrap_or_default()).err();
+        let reruns = if is_boot { pending_reruns(&log) } else { Vec::new() };
+        let restore = &mut |entries, pending| take_back(state, entries, &[pending, reruns.clone()].concat());
+        let messages = revert_unconfirmed(&mut log, damage, &*system, options, restore).into_report();
         record_revert(&HistoryDirectory::new(state, !system.is_simulated()), &messages);
         // A log that is still armed would revert and reboot again at each boot.
         needs_reboot =
@@ -150,28 +125,26 @@ fn restores_early_file(line: &str) -> bool {
 
 /// Returns records that make the reruns of a reverted run pending. A boot replaces restarts and reloads, but no rerun.
 /// A command cannot run this early, because it may need the network or a service.
-fn pending_reruns(steps: &[UndoStep]) -> Vec<LedgerRecord> {
-    let (mut file, mut records) = (None, Vec::new());
-    for step in steps {
-        match step {
-            UndoStep::Path { path, .. } => file = ResourceId::new(File::KIND, path.as_str()).ok(),
-            UndoStep::Refresh {
+fn pending_reruns(log: &UndoLog) -> Vec<LedgerRecord> {
+    let mut records = Vec::new();
+    for record in log.unconfirmed() {
+        let because = match &record.action {
+            UndoAction::Refresh { because, .. } => because.first(),
+            _ => record.changed(),
+        };
+        for step in &record.steps {
+            if let UndoStep::Refresh {
                 target,
                 action: RefreshAction::Rerun,
-            } if !target.behavior().is_refreshed_by_boot(RefreshAction::Rerun) => {
-                records.extend(target.id().map(|target| LedgerRecord::Owed {
-                    cause: RefreshCause {
-                        id: file.clone().unwrap_or_else(|| target.clone()),
-                        before: None,
-                    },
-                    target,
-                    action: RefreshAction::Rerun,
-                    timing: Timing::Delayed,
-                    after_failure: AfterFailure::default(),
-                    boot: None,
-                }));
+            } = step
+                && !target.behavior().is_refreshed_by_boot(RefreshAction::Rerun)
+            {
+                records.extend(
+                    target
+                        .id()
+                        .map(|id| pending_refresh(&id, RefreshAction::Rerun, because.unwrap_or(&id))),
+                );
             }
-            _ => {}
         }
     }
     records

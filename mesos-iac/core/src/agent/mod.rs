@@ -25,7 +25,7 @@ pub use protocol::{
     Answer, Confirm, Hello, Mode, Refusal, Request, RunOptions, SecretValue, Welcome, decode_answer, encode_requests,
 };
 #[cfg(feature = "controller")]
-pub(crate) use protocol::{Question, Reply};
+pub(crate) use protocol::{DEFAULT_TIME_LIMIT, Question, Reply};
 pub(crate) use recorder::Recording;
 pub use serve::{Machinery, serve};
 pub(crate) use serve::{check_hello, machine_id};

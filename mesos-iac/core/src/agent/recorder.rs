@@ -115,7 +115,16 @@ impl Recorder<'_> {
             Event::Working(step) => self.log.append(LogEntry::Step(step.clone())),
             Event::Waiting(wait) => self.log.append(LogEntry::Step(format!("waiting {wait}"))),
             Event::Armed(_) => self.log.append(LogEntry::Armed),
-            &Event::TurnConfirmed { is_complete } => self.log.append(LogEntry::Confirmed { is_complete }),
+            Event::RunReverted { actions, is_whole, .. } => {
+                actions
+                    .iter()
+                    .filter_map(|line| refresh_of_revert(line))
+                    .for_each(|refresh| self.log.append(refresh));
+                self.log.append(LogEntry::Reverted {
+                    is_complete: *is_whole,
+                    time: now(),
+                });
+            }
             Event::Noted(line) => {
                 record_revert(&self.directory, std::slice::from_ref(line));
                 // This run has reverted an earlier one.
@@ -143,6 +152,7 @@ impl Recorder<'_> {
 
     fn finish(self, summary: &Summary) -> Result<(), String> {
         let result = match summary {
+            _ if matches!(self.log.result(), RunResult::Reverted | RunResult::PartlyReverted) => self.log.result(),
             _ if summary.is_success() => RunResult::Succeeded,
             Summary {
                 stopped: true,
@@ -167,7 +177,7 @@ impl Recorder<'_> {
     }
 }
 
-/// Marks the unconfirmed run as reverted if `lines` start with the summary of [`crate::converge::undo_log`].
+/// Marks the unconfirmed run as reverted if `lines` start with the summary of a revert.
 pub(super) fn record_revert(directory: &HistoryDirectory, lines: &[String]) {
     let summary = lines.first().map(String::as_str).unwrap_or_default();
     let Some(result) = summary.strip_prefix("an earlier run was not confirmed over a new connection, ") else {
@@ -184,7 +194,7 @@ pub(super) fn record_revert(directory: &HistoryDirectory, lines: &[String]) {
     }
 }
 
-/// Returns the entry for a line of [`crate::converge::undo_log`] such as `restarted service[app]`.
+/// Returns the entry for a line of a revert, such as `restarted service[app]`.
 fn refresh_of_revert(line: &str) -> Option<LogEntry> {
     let (verb, target) = line.split_once(' ')?;
     let actions = [Action::Restarted, Action::Reloaded, Action::Reran];

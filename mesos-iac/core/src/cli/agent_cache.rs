@@ -103,11 +103,10 @@ impl AgentCache {
         })
     }
 
-    /// Returns the path of an agent's cache record. The stripped copies of a program are named `PROGRAM.agent-ID`. The
-    /// suffix is ignored, so all these copies share one record.
+    /// Returns the path of an agent's cache record.
     fn record_path(&self, agent: &Path) -> Option<PathBuf> {
         let agent = std::path::absolute(agent).ok()?;
-        let name = Sha256Digest::of(agent.to_string_lossy().split(".agent-").next()?.as_bytes());
+        let name = Sha256Digest::of(agent.as_os_str().as_encoded_bytes());
         Some(self.directory.as_ref()?.join(name.to_string()))
     }
 

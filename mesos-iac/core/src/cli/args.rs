@@ -312,7 +312,7 @@ pub(super) struct TargetArguments {
 /// Arguments for SSH connections.
 #[derive(Debug, Clone, Args)]
 pub(super) struct ConnectionArguments {
-    /// SSH client: built in (libssh2) or the `ssh` command (openssh)
+    /// SSH client: built in, with `ssh` as the fallback (libssh2), or only `ssh` (openssh)
     #[arg(long, value_enum, default_value_t, help_heading = CONNECTION)]
     pub(super) transport: TransportMethod,
     /// Number of hosts to process in parallel
@@ -326,7 +326,7 @@ pub(super) struct ConnectionArguments {
     /// Known-hosts file to use instead of the user's and the system's files
     #[arg(long, value_name = "FILE", help_heading = CONNECTION)]
     pub(super) known_hosts: Vec<PathBuf>,
-    /// SSH configuration file, or `none`; defaults to ~/.ssh/config
+    /// SSH configuration file, or `none`; defaults to those of `ssh`
     #[arg(long, value_name = "FILE", help_heading = CONNECTION)]
     pub(super) ssh_config: Option<PathBuf>,
     /// Login user, overriding the definition and the SSH configuration

@@ -139,7 +139,15 @@ pub(super) fn tool(variable: &str, name: &str) -> Command {
 }
 
 pub(super) fn cargo() -> Command {
-    tool("CARGO", "cargo")
+    let mut cargo = tool("CARGO", "cargo");
+    // `cargo run` sets these variables. Build scripts watch them, so Cargo would build the libraries again.
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            cargo.env_remove(&name);
+        }
+    }
+    cargo
 }
 
 /// Runs a program whose messages go to the user, and returns its standard output.

@@ -1,19 +1,16 @@
 //! Builds the connection settings from the definition, the command-line options and the SSH configuration.
 
-use super::args::{ConnectionArguments, TransportMethod};
+use super::args::ConnectionArguments;
 use super::environment::Environment;
 use super::error::CliError;
 use super::password::sudo_password;
 use crate::collect::CollectTree as _;
 use crate::fleet::{Access, AgentPrograms, FleetOptions, HostTask, Stop};
 use crate::model::Host;
-use crate::transport::{Route, SshConfig, SshConfigError, SshOptions, Target};
+use crate::transport::{Route, SshConfig, SshOptions, Target, TransportError};
 use crate::words::fold_names;
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-
-/// Value of `--ssh-config` that turns off reading the SSH configuration.
-const NO_SSH_CONFIG: &str = "none";
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
 
 /// Returns a task that contains the SSH target of a host, but no requests yet.
 pub(super) fn host_task(host: &Host, connection: &ConnectionArguments) -> HostTask {
@@ -28,7 +25,6 @@ pub(super) fn host_task(host: &Host, connection: &ConnectionArguments) -> HostTa
         },
         arch: host.declared_arch().cloned(),
         requests: Vec::new(),
-        confirmation: None,
     }
 }
 
@@ -53,44 +49,47 @@ pub(super) fn fleet_options(environment: &Environment, connection: &ConnectionAr
     }
 }
 
-/// Returns the route to each host. `file` is the path of the SSH configuration, as given to `--ssh-config`.
-///
-/// Without `--ssh-config`, an unusable `~/.ssh/config` causes a warning instead of an error. The first release of
-/// mesos-iac ignored that file, so an error would break setups that used to work.
+/// Returns the route to each host.
 pub(super) fn resolve_routes(
     environment: &Environment,
     connection: &ConnectionArguments,
-    file: Option<&Path>,
     hosts: &[&Host],
 ) -> Result<Vec<Route>, CliError> {
-    let mut warnings = BTreeSet::new();
-    let fatal = |error: SshConfigError| CliError::usage(error.to_string()).with_hint(error.hint());
-    let mut tolerate = |error: SshConfigError| {
-        if file.is_some() {
-            return Err(fatal(error));
-        }
-        warnings.insert(format!(
-            "warning: connecting without ~/.ssh/config: {error}; {}\n",
-            error.hint()
-        ));
-        Ok(SshConfig::empty(environment.local_user()))
-    };
-    let config = match hosts.is_empty() || file == Some(Path::new(NO_SSH_CONFIG)) {
-        true => SshConfig::empty(environment.local_user()),
-        false => SshConfig::read(file, environment.local_user()).or_else(&mut tolerate)?,
-    };
-    let options = fleet_options(environment, connection).ssh;
-    let routes = hosts.iter().map(|host| {
-        let target = host_task(host, connection).target;
-        config
-            .route_for_any_client(&target, &options)
-            .or_else(|error| tolerate(error)?.route(&target, &options).map_err(fatal))
+    let targets = hosts.iter().map(|host| host_task(host, connection).target);
+    resolve_targets(environment, connection, targets.collect())
+}
+
+pub(super) fn resolve_targets(
+    environment: &Environment,
+    connection: &ConnectionArguments,
+    targets: Vec<Target>,
+) -> Result<Vec<Route>, CliError> {
+    const HINT: &str = "correct the SSH configuration, or ignore it with `--ssh-config none`";
+    if targets.is_empty() {
+        return Ok(Vec::new());
+    }
+    let config = SshConfig::new(connection.ssh_config.as_deref(), environment.home()).map_err(|error| {
+        let file = connection
+            .ssh_config
+            .as_ref()
+            .map(|file| format!(" {}", file.display()));
+        CliError::usage(format!(
+            "cannot use the SSH configuration{}: {error}",
+            file.unwrap_or_default()
+        ))
+        .with_hint(HINT)
+    })?;
+
+    let options = fleet_options(environment, connection);
+    let workers = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+    let (method, ssh) = (options.method, &options.ssh);
+    let routes = crate::workers::map(workers, targets, |target| match config.route(method, &target, ssh) {
+        Err(error @ TransportError::OpenSsh { .. }) => Err(error.to_string()),
+        // An invalid target fails at its login, so the other hosts continue.
+        route => Ok(route.unwrap_or_else(|_| Route::direct(&target, ssh))),
     });
-    let routes = routes.collect();
-    warnings
-        .iter()
-        .for_each(|warning| Environment::print_to_stderr(warning));
-    routes
+    let routes: Result<_, _> = routes.into_iter().collect();
+    routes.map_err(|message| CliError::usage(message).with_hint(HINT))
 }
 
 /// Finds the routes to all hosts and gets the sudo password. Contacts no host.
@@ -138,15 +137,10 @@ pub(super) fn prepare_access_unchecked(
         let error = CliError::usage(format!("several selected hosts connect to `local`: {names}"));
         return Err(error.with_hint("select the host that is this machine with `--limit`"));
     }
-    // With the OpenSSH transport, do not read ssh_config here, because the `ssh` command reads that file itself.
-    let file = match connection.transport == TransportMethod::Openssh {
-        true => Some(Path::new(NO_SSH_CONFIG)),
-        false => connection.ssh_config.as_deref(),
-    };
     let names = remote.iter().map(|host| host.name().clone());
     Ok(Access {
         routes: names
-            .zip(resolve_routes(environment, connection, file, &remote)?)
+            .zip(resolve_routes(environment, connection, &remote)?)
             .collect_tree(),
         local: local.first().map(|host| host.name().clone()),
         password: sudo_password(connection)?,

@@ -1,5 +1,4 @@
 use crate::report::{Paint, print_above_live_lines};
-use crate::transport::LocalUser;
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
 use std::os::unix::ffi::OsStringExt as _;
@@ -60,11 +59,8 @@ impl Environment {
         self.agent_socket.clone()
     }
 
-    /// Returns the local user who runs this program. Connections use the SSH configuration of that user.
-    pub(super) fn local_user(&self) -> LocalUser {
-        let name = self.user.as_ref().map(|name| name.to_string_lossy().into_owned());
-        let name = name.or_else(user_name_from_passwd).unwrap_or_else(|| "root".to_owned());
-        LocalUser::new(name, self.home.clone(), |name| std::env::var(name).ok())
+    pub(super) fn home(&self) -> Option<PathBuf> {
+        self.home.clone()
     }
 
     /// Returns the style for standard output: colored on a terminal, and plain otherwise.

@@ -3,7 +3,7 @@ use crate::fleet::{ProgramError, SecretError};
 use crate::machines::MachineError;
 use crate::model::{Error, Problem, Problems, UnfitSecret};
 use crate::report::Paint;
-use crate::transport::{SshConfigError, SshThreadError, TransportError};
+use crate::transport::{SshThreadError, TransportError};
 use crate::words::{HostName, fold_names, visible};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -188,12 +188,6 @@ impl From<TransportError> for CliError {
             hint: error.hint(),
             ..Self::new(ErrorCategory::Unreachable, format!("{error}"))
         }
-    }
-}
-
-impl From<SshConfigError> for CliError {
-    fn from(error: SshConfigError) -> Self {
-        Self::usage(format!("{error}")).with_hint(error.hint())
     }
 }
 

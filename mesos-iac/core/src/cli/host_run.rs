@@ -8,6 +8,7 @@ use super::environment::Environment;
 use super::error::CliError;
 use super::exit_code::{Grade, Verdict};
 use super::first_run::summary_of_apply;
+use super::login_tests::prepare_login_tests;
 use super::only;
 use super::plan_file::{self, PlanFileUsage};
 use super::run_origin::{describe_run, stamp};
@@ -15,14 +16,16 @@ use super::selection;
 use super::session::Session;
 use super::signals::stop_on_signals;
 use crate::agent::exchange::{ExchangeRequest, encode_message};
-use crate::agent::{FrameError, Hello, Mode, Request, RunOptions, SecretValue, deflate_frames, encode_requests};
+use crate::agent::{
+    Confirm, FrameError, Hello, Mode, Request, RunOptions, SecretValue, deflate_frames, encode_requests,
+};
 use crate::collect::CollectTree as _;
 use crate::compile::CompiledHost;
-use crate::converge::{Event, TurnOutcome, WaitReason};
+use crate::converge::{Event, TurnOutcome, WaitReason, secrets_of_account};
 use crate::coordinator::{Participant, Roster, RunSettings};
 use crate::fleet::verdict::Verdicts;
 use crate::fleet::{
-    Access, Confirmation, FleetEvent, FleetOptions, HostResult, HostTask, Mirrors, QueuedTask, SandboxRun, SecretError,
+    Access, FleetEvent, FleetOptions, HostResult, HostTask, LargeTexts, Mirrors, QueuedTask, SandboxRun, SecretError,
     Stop, run_hosts_with_coordinator,
 };
 use crate::model::{Catalog, UnfitSecret};
@@ -48,11 +51,12 @@ struct AgentRequests {
     /// The encoded requests before `run`.
     opening: Vec<u8>,
     run: [Request; 1],
+    texts: LargeTexts,
 }
 
 impl AgentRequests {
     fn encode(&self) -> Result<Vec<u8>, FrameError> {
-        let run = deflate_frames(&encode_requests(&self.run)?)?;
+        let run = deflate_frames(&encode_requests(&self.run)?, |text| self.texts.add(text))?;
         Ok([self.opening.clone(), run].concat())
     }
 }
@@ -70,7 +74,7 @@ pub(super) struct RunRequest<'f> {
     pub(super) settings: RunSettings,
     pub(super) view: View,
     pub(super) plan: PlanFileUsage<'f>,
-    /// True if the report should list the planned changes that `apply --confirm` cannot revert.
+    /// True if the report should list the planned changes that a revert would keep.
     pub(super) list_irreversible: bool,
     /// Values of `--only` on the command line.
     pub(super) only: &'f [String],
@@ -156,6 +160,25 @@ struct HostsAndSecrets<'r> {
     roster: Roster<'r>,
     secrets: Secrets,
     origin: Option<RunOrigin>,
+    texts: LargeTexts,
+    /// The hosts whose accounts receive each secret.
+    accounts: BTreeMap<SecretSource, BTreeSet<&'r HostName>>,
+}
+
+impl HostsAndSecrets<'_> {
+    /// Returns the secrets of a catalog that accounts on other hosts receive.
+    fn secrets_shared_with(&self, catalog: &Catalog) -> BTreeSet<SecretSource> {
+        let own = catalog
+            .resources()
+            .filter(|_| !self.accounts.is_empty())
+            .flat_map(crate::converge::stored_secrets);
+        let is_shared = |source: &SecretSource| {
+            self.accounts
+                .get(source)
+                .is_some_and(|hosts| hosts.iter().any(|host| **host != catalog.host))
+        };
+        own.filter(is_shared).collect_tree()
+    }
 }
 
 impl HostRun<'_> {
@@ -264,7 +287,6 @@ impl HostRun<'_> {
         let request = self.request;
         let settings = RunSettings {
             plans_first: request.options.must_plan_first() || matches!(request.plan, PlanFileUsage::Obey(_)),
-            needs_confirmation: request.options.confirm.is_some(),
             ..request.settings.clone()
         };
         let roster = Roster::new(&self.session.compiled, self.hosts, request.mode, &settings);
@@ -279,10 +301,21 @@ impl HostRun<'_> {
             &catalogs.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
         )?;
         let origin = describe_run(self.session.terminal.environment, request, &secrets);
+
+        let mut accounts = BTreeMap::<_, BTreeSet<_>>::new();
+        if request.mode == Mode::Apply && !secrets.is_empty() {
+            for host in &self.session.compiled.hosts {
+                for source in host.catalog.resources().flat_map(secrets_of_account) {
+                    accounts.entry(source).or_default().insert(host.name());
+                }
+            }
+        }
         Ok(HostsAndSecrets {
+            accounts,
             roster,
             secrets,
             origin,
+            texts: LargeTexts::default(),
         })
     }
 
@@ -293,25 +326,25 @@ impl HostRun<'_> {
         let mut hosts = Vec::new();
         for participant in &roster.participants {
             let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
-            if host.is_local() && self.options_for_host(participant).confirm.is_some() {
-                let message = format!(
-                    "cannot use --confirm for {}: `local` has no connection to test",
-                    host.name()
-                );
-                return Err(
-                    CliError::usage(message).with_hint("omit `--confirm`, or select other hosts with `--limit`")
-                );
-            }
             hosts.push(host);
         }
         let mirrors = match self.request.mode {
             Mode::Apply => Mirrors::prepare(self.hosts.iter().map(|host| &host.catalog))?,
             _ => Mirrors::default(),
         };
-        Ok(Access {
-            mirrors,
-            ..prepare_access(self.session.terminal.environment, &self.target.connection, &hosts)?
-        })
+        let (environment, connection) = (self.session.terminal.environment, &self.target.connection);
+        let mut access = prepare_access(environment, connection, &hosts)?;
+        if let Some(confirm) = &self.request.options.confirm {
+            let selected = hosts
+                .into_iter()
+                .zip(&roster.participants)
+                .filter(|(_, host)| !host.extras.is_supporting);
+            let selected: Vec<_> = selected
+                .map(|(host, participant)| (host, &*participant.catalog))
+                .collect();
+            access.login_tests = prepare_login_tests(environment, connection, &access, &selected, confirm.within.0)?;
+        }
+        Ok(Access { mirrors, ..access })
     }
 
     fn run_on_hosts(
@@ -340,7 +373,7 @@ impl HostRun<'_> {
             directory,
             mode: self.request.mode,
             options: participants
-                .map(|host| (host.name(), self.options_for_host(host)))
+                .map(|host| (host.name(), self.options_for_host(host, hosts)))
                 .collect_tree(),
             secrets: &hosts.secrets,
             origin: hosts.origin.as_ref(),
@@ -370,11 +403,15 @@ impl HostRun<'_> {
         };
         let (mut tasks, mut queued_bytes) = (Vec::new(), 0);
         for host in participants {
-            tasks.push(self.build_ssh_task(host, hosts, &mut queued_bytes)?);
+            tasks.push(self.build_ssh_task(host, hosts, &access, &mut queued_bytes)?);
         }
         // A host stays connected while it waits for other hosts, so there can be more connections than `--parallel`.
         crate::os::allow_connections(participants.iter().filter(|host| host.has_coordination_data()).count());
         let coordinator = hosts.roster.build_coordinator(options.parallel);
+        let access = Access {
+            texts: hosts.texts.clone(),
+            ..access
+        };
         let (events, received) = channel();
         std::thread::scope(|scope| {
             let run = scope.spawn(move || run_hosts_with_coordinator(tasks, coordinator, &options, access, &events));
@@ -389,47 +426,36 @@ impl HostRun<'_> {
         &self,
         participant: &Participant<'_>,
         hosts: &HostsAndSecrets<'_>,
+        access: &Access,
         queued_bytes: &mut usize,
     ) -> Result<QueuedTask, CliError> {
         let (host, _) = selection::find_host(self.session, participant.name().as_str())?;
-        let encode = |requests: &AgentRequests| {
-            requests
-                .encode()
-                .map_err(|error| encoding_error(participant.name(), &error))
-        };
-        let run = self.agent_requests(participant, hosts, self.request.mode)?;
-        let confirm = match &self.request.options.confirm {
-            Some(confirm) => Some((
-                self.agent_requests(participant, hosts, Mode::Confirm)?,
-                confirm.within.0,
-            )),
-            None => None,
-        };
+        let test = self
+            .request
+            .options
+            .confirm
+            .as_ref()
+            .zip(access.login_tests.get(host.name()));
+        let confirm = test.map(|(confirm, test)| Confirm {
+            within: confirm.within,
+            logins: test.logins(),
+        });
+        let run = self.agent_requests(participant, hosts, confirm)?;
+
         // Encode every request now, so that one that is too large stops the run before it reaches a host.
         let mut task = HostTask {
-            requests: encode(&run)?,
-            confirmation: match &confirm {
-                Some((requests, within)) => Some(Confirmation {
-                    requests: encode(requests)?,
-                    within: *within,
-                }),
-                None => None,
-            },
+            requests: run
+                .encode()
+                .map_err(|error| encoding_error(participant.name(), &error))?,
             ..host_task(host, &self.target.connection)
         };
-        *queued_bytes += task.requests.len() * (1 + usize::from(confirm.is_some()));
+        *queued_bytes += task.requests.len();
         if *queued_bytes <= MAX_QUEUED_BYTES {
             return Ok(task.into());
         }
-        (task.requests, task.confirmation) = (Vec::new(), None);
-        let complete = move |task: &mut HostTask| {
-            // Both have been encoded before, so they cannot fail.
-            task.requests = run.encode().unwrap_or_default();
-            task.confirmation = confirm.map(|(requests, within)| Confirmation {
-                requests: requests.encode().unwrap_or_default(),
-                within,
-            });
-        };
+        task.requests = Vec::new();
+        // The requests have been encoded before, so this cannot fail.
+        let complete = move |task: &mut HostTask| task.requests = run.encode().unwrap_or_default();
         Ok(QueuedTask {
             task,
             complete: Some(Box::new(complete)),
@@ -440,7 +466,7 @@ impl HostRun<'_> {
         &self,
         host: &Participant<'_>,
         hosts: &HostsAndSecrets<'_>,
-        mode: Mode,
+        confirm: Option<Confirm>,
     ) -> Result<AgentRequests, CliError> {
         let catalog = &*host.catalog;
         let resources = host.catalog_with_update_resources();
@@ -453,24 +479,28 @@ impl HostRun<'_> {
         let hello = Hello::new(kinds, catalog.declared.clone());
         let mut opening = vec![Request::Hello(hello), Request::Secrets(secrets.collect())];
         opening.extend(hosts.origin.clone().map(Request::Origin));
-        let extras = match mode == Mode::Confirm || !host.has_coordination_data() {
+        let extras = match confirm.is_none() && !host.has_coordination_data() {
             true => Ok(Vec::new()),
             false => encode_message(&ExchangeRequest::Open(Box::new(host.extras.clone()))),
         };
         let run = Request::Run {
-            mode,
+            mode: self.request.mode,
             catalog: catalog.clone(),
-            options: self.options_for_host(host),
+            options: RunOptions {
+                confirm,
+                ..self.options_for_host(host, hosts)
+            },
         };
         let opening = extras.and_then(|extras| Ok([encode_requests(&opening)?, extras].concat()));
         Ok(AgentRequests {
             opening: opening.map_err(|error| encoding_error(&catalog.host, &error))?,
             run: [run],
+            texts: hosts.texts.clone(),
         })
     }
 
     /// Returns the run options of one host, including the saved plan that limits its changes.
-    fn options_for_host(&self, host: &Participant<'_>) -> RunOptions {
+    fn options_for_host(&self, host: &Participant<'_>, hosts: &HostsAndSecrets<'_>) -> RunOptions {
         let who = self.session.terminal.environment.user_at_machine();
         if host.extras.is_supporting {
             return RunOptions {
@@ -482,11 +512,13 @@ impl HostRun<'_> {
         RunOptions {
             who,
             bounds: self.request.plan.saved_plan_for(host.name()),
+            confirm: None,
+            shared_secrets: hosts.secrets_shared_with(&host.catalog),
             ..self.request.options.clone()
         }
     }
 
-    /// Returns a note listing the planned changes that `apply --confirm` cannot revert. Returns `None` unless
+    /// Returns a note listing the planned changes that a revert would keep. Returns `None` unless
     /// `list_irreversible` is set.
     fn irreversible_changes_note(&self, host: &HostName, plan: &Plan) -> Option<FleetEvent> {
         if !self.request.list_irreversible {
@@ -523,9 +555,7 @@ impl HostRun<'_> {
     fn print_output_error(&self, error: std::io::Error) {
         let hint = match self.request.mode {
             Mode::Plan | Mode::Orphans | Mode::Look => "no host was changed; write the output to another file or disk",
-            Mode::Apply | Mode::Forget | Mode::Confirm => {
-                "the run was completed on all hosts; `plan` lists any remaining changes"
-            }
+            Mode::Apply | Mode::Forget => "the run was completed on all hosts; `plan` lists any remaining changes",
         };
         let error = CliError::from(error).with_hint(hint);
         Environment::print_to_stderr(&error.render(self.session.terminal.environment.stderr_style()));

@@ -334,13 +334,7 @@ fn read_within_limit(file: &Path) -> std::io::Result<String> {
             format!("file too large: expected at most {MAX_MIB} MiB"),
         ));
     }
-    match crate::import::decode_text(&bytes) {
-        (text, None) => Ok(text),
-        (_, Some(line)) => Err(std::io::Error::new(
-            ErrorKind::InvalidData,
-            format!("line {line} is not valid UTF-8"),
-        )),
-    }
+    crate::text::decode_text(&bytes)
 }
 
 #[cfg(test)]

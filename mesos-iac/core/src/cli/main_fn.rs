@@ -9,6 +9,7 @@ use super::help;
 use super::in_lab;
 use super::inputs_file;
 use super::limited_compile;
+use super::linked_agent;
 use super::only::remove_unselected;
 use super::other_tools;
 use super::registered::{self, CommandCx, ProgramCommand};
@@ -40,11 +41,10 @@ use std::process::ExitCode;
 /// ```
 ///
 /// Parses the command line, calls `cluster` to build the cluster, applies `--set` and `--inputs`, and executes the
-/// command. `--help` lists the commands, and [`exit_code`] lists the exit codes. When the program runs as the agent on
-/// a host, it does not call `cluster`.
+/// command. `--help` lists the commands, and [`exit_code`] lists the exit codes.
 pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
     let environment = Environment::read();
-    if let Some(status) = crate::agent_main::run_as_agent() {
+    if let Some(status) = linked_agent::run_as_compiler().or_else(crate::agent_main::run_as_agent) {
         return status;
     }
     parse_and_run(Cli::command(), cluster, &environment)
@@ -53,7 +53,8 @@ pub fn main(cluster: impl FnOnce() -> Result<Cluster>) -> ExitCode {
 /// Runs a command-line program without a cluster definition. The program offers only the commands registered with
 /// [`program_command!`](crate::program_command).
 pub fn main_without_cluster() -> ExitCode {
-    // `import hosts` uploads this program if it finds no other agent. A registered command keeps its name.
+    // Without a definition, this program can be the agent of `import hosts`. A registered command keeps its name.
+    super::agents::allow_own_upload();
     let first = Environment::arguments().into_iter().nth(1).unwrap_or_default();
     let registered = || registered::add_commands(clap::Command::new("mesos-iac"));
     if registered().is_ok_and(|program| program.find_subcommand(first).is_none())

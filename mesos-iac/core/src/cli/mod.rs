@@ -22,10 +22,11 @@ pub(crate) mod host_import;
 mod host_run;
 mod in_lab;
 mod inputs_file;
-mod installed_agents;
 #[cfg(feature = "testing")]
 mod lab_test;
 mod limited_compile;
+mod linked_agent;
+mod login_tests;
 mod main_fn;
 mod metrics_file;
 mod old_tree;

@@ -35,7 +35,9 @@ inventory::collect!(ProgramCommand);
 #[macro_export]
 macro_rules! program_command {
     ($describe:expr, $run:expr) => {
-        $crate::__private::inventory::submit! { $crate::cli::ProgramCommand::new($describe, $run) }
+        $crate::__private::omit_from_agent! {
+            $crate::__private::inventory::submit! { $crate::cli::ProgramCommand::new($describe, $run) }
+        }
     };
 }
 

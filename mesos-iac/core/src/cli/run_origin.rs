@@ -5,6 +5,7 @@ use super::host_run::{RunRequest, Secrets};
 use super::in_lab::non_empty_variable;
 use crate::model::Redactor;
 use crate::plan::Stamp;
+use crate::state::Checkout;
 use crate::state::history::{Commit, RunOrigin};
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -25,10 +26,33 @@ static COMMIT: LazyLock<Option<Commit>> = LazyLock::new(|| match name_from_varia
     None => ask_git(),
 });
 
+/// Number of commits that hosts get to compare two checkouts. Beyond them, the times of the commits decide.
+const MAX_ANCESTORS: &str = "--max-count=50";
+
+static CHECKOUT: LazyLock<Option<Checkout>> = LazyLock::new(|| {
+    let directory = find_checkout()?;
+    directory.ancestors().find(|parent| parent.join(".git").exists())?;
+    // An installed program may run in an unrelated repository.
+    directory
+        .ancestors()
+        .find(|parent| parent.join("Cargo.toml").exists())?;
+    let list = String::from_utf8(git(&["rev-list", "--timestamp", MAX_ANCESTORS, "HEAD", "--"])?).ok()?;
+
+    let commits: Vec<(&str, &str)> = list.lines().filter_map(|line| line.split_once(' ')).collect();
+    let time = commits.first()?.0.parse().ok()?;
+    Some(Checkout::new(commits.iter().map(|(_, id)| *id), time))
+});
+
+/// Returns the commit of the definition with its newest ancestors, or `None` without Git.
+pub(super) fn checkout() -> Option<Checkout> {
+    CHECKOUT.clone()
+}
+
 /// Starts to look up the commit, so that Git works while the definition compiles.
 pub(super) fn prefetch_commit() {
     // Without the thread, the first use looks up the commit.
     std::thread::Builder::new().spawn(|| LazyLock::force(&COMMIT)).ok();
+    std::thread::Builder::new().spawn(|| LazyLock::force(&CHECKOUT)).ok();
 }
 
 /// Returns the time and the commit for the pages and the saved plan of this command.
@@ -89,19 +113,21 @@ fn find_checkout() -> Option<PathBuf> {
     package.or_else(|| std::env::current_dir().ok())
 }
 
+/// Returns the output of a successful call of Git in the checkout.
+fn git(words: &[&str]) -> Option<Vec<u8>> {
+    let output = Command::new("git")
+        .args(words)
+        .current_dir(find_checkout()?)
+        .stdin(Stdio::null())
+        .output();
+    output
+        .ok()
+        .filter(|output| output.status.success())
+        .map(|output| output.stdout)
+}
+
 /// Returns whether `old` is an ancestor of `new`, or the reason why Git cannot know that.
 pub(super) fn contains_commit(new: &Commit, old: &Commit) -> Result<bool, String> {
-    let git = |words: &[&str]| {
-        let output = Command::new("git")
-            .args(words)
-            .current_dir(find_checkout()?)
-            .stdin(Stdio::null())
-            .output();
-        output
-            .ok()
-            .filter(|output| output.status.success())
-            .map(|output| output.stdout)
-    };
     let is_ancestor = |id: &str| git(&["merge-base", "--is-ancestor", "--", id, &new.id]).is_some();
 
     if is_ancestor(&old.id) {

@@ -9,11 +9,11 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Message after the first signal.
 const FIRST_SIGNAL_MESSAGE: &str =
-    "\nstopping: each host finishes its current resource; press Ctrl-C again to exit immediately\n";
+    "\nstopping: each host finishes its current resource; press Ctrl-C again to terminate running commands\n";
 
 /// Message after the second signal.
 const SECOND_SIGNAL_MESSAGE: &str =
-    "\nexited: each host still finishes its current resource, and the next run reports the results\n";
+    "\nexited: each host terminates its running command, and the next run reports the results\n";
 
 /// Installs signal handlers. The first signal stops the run, and the second signal exits the program.
 ///

@@ -291,7 +291,7 @@ fn read_source(text: &str) -> Result<String, CliError> {
         .values()
         .map(|value| String::from_utf8_lossy(value.expose()))
         .collect();
-    Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
+    Ok(text.trim().to_owned())
 }
 
 impl From<StoreError> for CliError {

@@ -60,8 +60,8 @@ pub enum Event {
         /// The result.
         outcome: OrphanOutcome,
     },
-    /// The host will revert the run's changes unless the controller confirms them over a new connection. Holds the time
-    /// limit, counted from the end of the run.
+    /// The run is about to make a change that may lock out. The host reverts the run by itself unless a new login works.
+    /// Holds the time limit for that login.
     Armed(HumanDuration),
     /// The run entered a phase that may take a while, such as `packages` or `restart service[zookeeper]`.
     Working(String),
@@ -88,7 +88,7 @@ pub enum Event {
     Resumed,
     /// The host started its turn in a rolling update.
     TurnStarted(Turn),
-    /// The controller opened a new connection and thereby confirmed the changes so far (see `--confirm`). Later changes
+    /// The controller opened a new connection and thereby confirmed the changes so far. Later changes
     /// need another confirmation.
     TurnConfirmed {
         /// True if all changes so far are permanent. If `false`, the changes that wait for a restart or reload may
@@ -107,10 +107,19 @@ pub enum Event {
     /// The user did not select this host. It takes part in the run only to provide values, health checks and drains for
     /// the selected hosts.
     Supporting,
-    /// The host reverted a turn, or tried to (see `--revert-failed`). Follows the `TurnFinished` of the failed turn.
+    /// The host reverted a turn, or tried to. Follows the `TurnFinished` of the failed turn.
     TurnReverted(RevertedTurn),
     /// The host has findings that its plan lacks. Comes before `Planned`.
     Inspected(Box<Inspection>),
+    /// The host reverted the run, because no new login has worked.
+    RunReverted {
+        /// The failure of the login.
+        reason: String,
+        /// One line for each action and each error of the revert.
+        actions: Vec<String>,
+        /// True if everything that can be restored was restored.
+        is_whole: bool,
+    },
 }
 
 impl Event {
@@ -273,7 +282,7 @@ impl Summary {
                 OrphanOutcome::Failed(_) => self.failed += 1,
                 OrphanOutcome::Kept(_) | OrphanOutcome::Released(_) => {}
             },
-            Event::Damaged(_) => self.failed += 1,
+            Event::Damaged(_) | Event::RunReverted { .. } => self.failed += 1,
             Event::TurnFinished(result) => match result.outcome {
                 TurnOutcome::Healthy => {}
                 TurnOutcome::Failed(_) => self.failed += 1,

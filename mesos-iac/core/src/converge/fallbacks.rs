@@ -1,186 +1,154 @@
-//! Restores the files of a service that no longer starts, if a safeguard asks for that. The host keeps the last working
-//! files until the service has read new ones, so a later run can restore them too.
+//! Restores the files of a running service that rejects them. The undo log keeps the last working files until the
+//! service has read new ones, so a later run can restore them too.
 
 use super::event::Event;
-use super::executor::{Change, Run};
+use super::executor::Run;
 use super::prune::objects_owned_by;
-use super::undo::{UndoOptions, undo_in_order, undo_steps};
+use super::undo::{Entries, UndoOptions, undo};
 use crate::collect::CollectTree as _;
 use crate::kinds::Service;
-use crate::model::{Check, Diff, Effect, Entry, LedgerRecord, Orphan, Ownership, RefreshAction, Resource, System};
-use crate::plan::call_kind_catching_panics;
-use crate::sort::OrderBy as _;
+use crate::model::{Diff, Effect, Entry, LedgerRecord, Orphan, RefreshAction, RefreshCause, Shown, System, Work};
 use crate::state::history::{Action, LogEntry, RecordedChange};
-use crate::state::{Fallback, PathBefore, UndoStep};
-use crate::words::{AbsPath, ResourceId, join_list};
+use crate::state::{PathBefore, UndoAction, UndoRecord, UndoStep};
+use crate::words::{ResourceId, join_list};
 use std::collections::BTreeSet;
 
-/// Limit for the saved content of an orphan, in base64. A pruned download can be far larger than any settings.
-const MAX_ORPHAN_BYTES: usize = 16 << 20;
-
-/// The saved files of all services.
+/// The events of a run that decide about the saved files of services.
 #[derive(Default)]
 pub(super) struct Fallbacks {
-    saved: Vec<Fallback>,
     /// Services that have read their new files in this run.
     refreshed: BTreeSet<ResourceId>,
     /// Orphans that this run has removed, and not restored.
     pruned: Vec<ResourceId>,
+    /// Installed packages whose version this run has changed.
+    upgraded: BTreeSet<ResourceId>,
 }
 
 impl Fallbacks {
-    pub(super) fn load(directory: Option<&std::path::Path>) -> Self {
-        Self {
-            saved: directory.map(Fallback::read_all).unwrap_or_default(),
-            ..Self::default()
-        }
-    }
-
-    pub(super) fn can_restore(&self, id: &ResourceId) -> bool {
-        self.saved.iter().any(|one| one.trigger == *id)
-    }
-
     pub(super) fn record_refresh(&mut self, service: &ResourceId) {
         self.refreshed.insert(service.clone());
+    }
+
+    /// Returns a package of `service` whose version this run has changed. The previous files may not fit it.
+    pub(super) fn find_upgrade<'e>(&self, service: &'e Entry) -> Option<&'e ResourceId> {
+        service
+            .after
+            .iter()
+            .map(|edge| &edge.on)
+            .find(|id| self.upgraded.contains(id))
+    }
+
+    pub(super) fn record_change(&mut self, entry: &Entry, diff: &Diff) {
+        let was_present = diff.changes.first().is_some_and(|change| change.from != Shown::Absent);
+        if was_present && matches!(entry.resource.behavior().work(diff), Work::Install(_)) {
+            self.upgraded.insert(entry.id.clone());
+        }
     }
 }
 
 impl Run<'_, '_> {
-    /// Saves the files of a change for each running service that it triggers and that a safeguard protects.
-    pub(super) fn save_fallbacks(&mut self, change: &Change<'_>) -> Result<(), String> {
-        let Entry { id, resource, .. } = change.entry;
-        let services = self.protected_services(id);
-        if services.is_empty() {
-            return Ok(());
-        }
+    /// Returns the running services that a change of `trigger` restarts or reloads, unless its last working state is
+    /// saved for them already.
+    pub(super) fn protected_services(&self, trigger: &ResourceId) -> BTreeSet<ResourceId> {
+        let is_running = |service: &Service| self.system.unit(&service.unit()).is_ok_and(|state| state.is_running());
+        let is_saved = |service| self.saved_for(service).any(|record| record.changed() == Some(trigger));
 
-        let steps = undo_steps(self.system, &**resource, Some(&change.diff)).map_err(|error| error.to_string())?;
-        self.save_steps(services, id, steps)
+        let targets = self
+            .subscribers
+            .targets_of(trigger)
+            .into_iter()
+            .map(|(target, _)| target);
+        let services = targets.filter(|target| {
+            !self.options.keeps_failed && target.as_kind().is_some_and(is_running) && !is_saved(&target.id)
+        });
+        services.map(|target| target.id.clone()).collect_tree()
     }
 
-    /// Saves the files of an orphan in the same way. Services restart after the removals, so a failure comes too late
-    /// to prevent them.
-    pub(super) fn save_fallbacks_of_orphan(&mut self, orphan: &Orphan) -> Result<(), String> {
-        let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
-        let Some(inverse) = inverse.filter(|_| orphan.ownership != Ownership::Adopted) else {
-            return Ok(());
-        };
-
+    /// Returns the services that may need an orphan back. They restart after the removals, so a failure comes too late
+    /// to prevent those.
+    pub(super) fn services_needing_orphan(&self, orphan: &Orphan) -> BTreeSet<ResourceId> {
         // A saved file also needs its directory, which no service may watch.
         let removed = objects_owned_by(orphan);
-        let is_inside = |step: &UndoStep| {
-            let UndoStep::Path { path, .. } = step else {
-                return false;
-            };
+        let is_inside = |path: &crate::words::AbsPath| {
             removed
                 .iter()
                 .any(|effect| matches!(effect, Effect::Path(directory) if path.is_within(directory)))
         };
-        let inside = self
-            .fallbacks
-            .saved
-            .iter()
-            .filter(|one| one.steps.iter().any(is_inside));
-        let mut services = self.protected_services(&orphan.id);
-        services.extend(inside.map(|one| one.service.clone()));
-        if services.is_empty() {
-            return Ok(());
-        }
+        let records = self.store.undo.records().iter();
+        let inside = records.filter(|record| record.steps.iter().filter_map(UndoStep::path).any(is_inside));
 
-        self.save_steps(
-            services,
-            &orphan.id,
-            undo_steps_of_removal(self.system, &*inverse).unwrap_or_default(),
-        )
+        let mut services = self.protected_services(&orphan.id);
+        services.extend(inside.flat_map(|record| record.services.iter().cloned()));
+        services
     }
 
     /// Records the result of a removal. An orphan that stays needs no saved files.
     pub(super) fn record_removal(&mut self, orphan: &ResourceId, is_removed: bool) -> Result<(), String> {
         if is_removed {
             self.fallbacks.pruned.push(orphan.clone());
-        } else if self.fallbacks.can_restore(orphan) {
-            self.fallbacks.saved.retain(|one| one.trigger != *orphan);
-            self.write_fallbacks()?;
+            return Ok(());
         }
-        Ok(())
+        let release = |record: &mut UndoRecord| {
+            record.changed() == Some(orphan) && !std::mem::take(&mut record.services).is_empty()
+        };
+        self.store.undo.update(release).map_err(|error| error.to_string())
     }
 
-    fn protected_services(&self, trigger: &ResourceId) -> Vec<ResourceId> {
-        let is_running = |service: &Service| self.system.unit(&service.unit()).is_ok_and(|state| state.is_running());
-
-        let mut services = Vec::new();
-        for (target, _) in self.subscribers.targets_of(trigger) {
-            if !self.safeguards.restoring(&target.id).is_empty() && target.as_kind().is_some_and(is_running) {
-                services.push(target.id.clone());
-            }
-        }
-        services
-    }
-
-    fn save_steps(
-        &mut self,
-        services: Vec<ResourceId>,
-        trigger: &ResourceId,
-        mut steps: Vec<UndoStep>,
-    ) -> Result<(), String> {
-        steps.retain(|step| path_of(step).is_some());
-
-        for service in services {
-            let is_saved = |one: &Fallback| one.service == service && one.trigger == *trigger;
-            if !steps.is_empty() && !self.fallbacks.saved.iter().any(is_saved) {
-                self.fallbacks.saved.push(Fallback {
-                    service,
-                    trigger: trigger.clone(),
-                    managed: self.store.ledger().owned.get(trigger).cloned(),
-                    steps: steps.clone(),
-                });
-                self.write_fallbacks()?;
-            }
-        }
-        Ok(())
-    }
-
-    fn write_fallbacks(&self) -> Result<(), String> {
-        let write = |directory| Fallback::write_all(&self.fallbacks.saved, directory);
-        self.store
-            .directory()
-            .map_or(Ok(()), write)
-            .map_err(|error| error.to_string())
+    fn saved_for<'s>(&'s self, service: &'s ResourceId) -> impl Iterator<Item = &'s UndoRecord> {
+        let records = self.store.undo.records().iter();
+        records.filter(move |record| record.services.contains(service))
     }
 
     /// Restores the files of a failed service, and returns `failure` with the result. `action` makes the service read
     /// the restored files, and is `None` if the service has not read the new ones.
-    pub(super) fn fall_back(&mut self, entry: &Entry, action: Option<RefreshAction>, failure: String) -> String {
-        let own = self.fallbacks.saved.iter().filter(|one| one.service == entry.id);
-        let own: Vec<Fallback> = own.cloned().collect();
-        let Some(service) = entry.as_kind::<Service>() else {
+    pub(super) fn fall_back(&mut self, entry: &Entry, action: Option<RefreshAction>, mut failure: String) -> String {
+        let Some(service) = entry.as_kind::<Service>().filter(|_| !self.options.keeps_failed) else {
             return failure;
         };
-        if own.is_empty() || self.safeguards.restoring(&entry.id).is_empty() {
+        let (mut steps, mut entries) = (Vec::new(), Entries::new());
+        for record in self.saved_for(&entry.id) {
+            let UndoAction::Change { id, managed } = &record.action else {
+                continue;
+            };
+            if record.steps.is_empty() {
+                failure = format!("{failure}\n{id} stays, because an account has received its new secret");
+                continue;
+            }
+            entries.entry(id.clone()).or_insert_with(|| managed.clone());
+            steps.extend(record.steps.iter().filter(|step| step.path().is_some()).cloned());
+        }
+        if entries.is_empty() {
             return failure;
         }
+        let triggers = join_list(entries.keys());
+        if let Some(package) = action.and(self.fallbacks.find_upgrade(entry)) {
+            return format!(
+                "{failure}\nthe previous {triggers} may not fit the new version of {package}, so nothing is restored"
+            );
+        }
+
         self.set_phase(&format!("restoring the files of {}", entry.id));
-        let mut steps: Vec<UndoStep> = own.iter().flat_map(|one| one.steps.clone()).collect();
         steps.iter_mut().for_each(|step| omit_missing_owners(step, self.system));
         if let Some(action) = action {
             let name = service.unit();
+            let file_state = self
+                .system
+                .unit(&name)
+                .map(|state| state.file_state)
+                .unwrap_or_default();
             steps.push(UndoStep::Unit {
-                file_state: self
-                    .system
-                    .unit(&name)
-                    .map(|state| state.file_state)
-                    .unwrap_or_default(),
-                was_running: true,
                 name,
+                file_state,
+                was_running: true,
             });
             let target = entry.resource.clone();
             steps.push(UndoStep::Refresh { target, action });
         }
         self.has_changes = true;
-        let rollback = undo_in_order(&steps, self.system, UndoOptions::default());
-        let triggers = join_list(own.iter().map(|one| &one.trigger));
+        let rollback = undo(&steps, self.system, UndoOptions::default());
+
         let result = match rollback.failed.is_empty() {
-            true => self.record_fallback(entry, own),
+            true => self.record_fallback(entry, entries),
             false => Err(rollback.failed.join("\n")),
         };
         match result {
@@ -194,68 +162,60 @@ impl Run<'_, '_> {
     }
 
     /// Records that the triggers of a service have their previous state, and that the service has read it.
-    fn record_fallback(&mut self, service: &Entry, restored: Vec<Fallback>) -> Result<(), String> {
+    fn record_fallback(&mut self, service: &Entry, restored: Entries) -> Result<(), String> {
         self.system.sync().map_err(|error| error.to_string())?;
         self.is_complete = self.is_complete.map(|_| false);
-        for one in &restored {
-            self.fallbacks.pruned.retain(|id| *id != one.trigger);
-            let trigger = self.values.catalog.entry(&one.trigger);
+        for id in restored.keys() {
+            self.fallbacks.pruned.retain(|pruned| pruned != id);
+            let trigger = self.values.catalog.entry(id);
             self.failed.extend(trigger.map(|trigger| (&trigger.id, &trigger.id)));
-            let change = RecordedChange::new(Action::Reverted, &one.trigger).with_paths(trigger, &Diff::new());
+            let change = RecordedChange::new(Action::Reverted, id).with_paths(trigger, &Diff::new());
             self.store.add_to_history(LogEntry::Change(change));
-            self.record_in_journal(vec![LedgerRecord::Forgiven {
+
+            // Other services may have read the rejected file.
+            let cause = RefreshCause {
+                id: id.clone(),
+                before: None,
+            };
+            let triggered = self.subscribers.triggered_refreshes(&cause, self.boot.as_deref());
+            let others = triggered.filter(|(target, _)| **target != service.id);
+            let mut records: Vec<_> = others.map(|(_, record)| record).collect();
+            records.push(LedgerRecord::Forgiven {
                 target: service.id.clone(),
-                cause: one.trigger.clone(),
-            }]);
+                cause: id.clone(),
+            });
+            self.record_in_journal(records);
         }
-        let managed = restored.into_iter().map(|one| (one.trigger, one.managed));
+
+        let release = |record: &mut UndoRecord| {
+            let is_restored = record.services.contains(&service.id) && !record.steps.is_empty();
+            if is_restored {
+                (record.services, record.is_unconfirmed) = (BTreeSet::new(), false);
+            }
+            is_restored
+        };
         self.store
-            .restore_managed(managed.collect_tree())
-            .map_err(|error| error.to_string())?;
-        self.fallbacks.saved.retain(|one| one.service != service.id);
-        self.write_fallbacks()
+            .restore_managed(restored)
+            .and_then(|()| self.store.undo.update(release))
+            .map_err(|error| error.to_string())
     }
 
     /// Deletes the saved files of the services that work with their current files.
     pub(super) fn discard_fallbacks(&mut self) {
-        let Fallbacks { saved, refreshed, .. } = &mut self.fallbacks;
-        let (count, pending) = (saved.len(), &self.store.ledger().owed);
-        saved.retain(|one| {
-            let is_open = pending.contains_key(&one.service) || self.failed.contains_key(&one.service);
-            is_open && !refreshed.contains(&one.service) && !self.safeguards.restoring(&one.service).is_empty()
-        });
-        if saved.len() < count
-            && let Err(error) = self.write_fallbacks()
-        {
-            self.emit(Event::Noted(error));
+        let pending: BTreeSet<ResourceId> = self.store.ledger().owed.keys().cloned().collect_tree();
+        let is_open = |service: &ResourceId| {
+            (pending.contains(service) || self.failed.contains_key(service))
+                && !self.fallbacks.refreshed.contains(service)
+        };
+        let release = |record: &mut UndoRecord| {
+            let count = record.services.len();
+            record.services.retain(is_open);
+            record.services.len() < count
+        };
+        if let Err(error) = self.store.undo.update(release) {
+            self.emit(Event::Noted(error.to_string()));
         }
     }
-}
-
-const fn path_of(step: &UndoStep) -> Option<&AbsPath> {
-    match step {
-        UndoStep::Path { path, .. } => Some(path),
-        _ => None,
-    }
-}
-
-/// Returns `None` if the orphan is gone, unreadable or too large. That must not prevent its removal.
-fn undo_steps_of_removal(system: &dyn System, inverse: &dyn Resource) -> Option<Vec<UndoStep>> {
-    let Ok(Check::Change(diff)) = call_kind_catching_panics("check", || inverse.behavior().check(system)) else {
-        return None;
-    };
-    let mut steps = undo_steps(system, inverse, Some(&diff)).ok()?;
-    // Steps are undone from the last one, and a directory must exist before its entries.
-    steps.order_by(|one, other| path_of(other).cmp(&path_of(one)));
-
-    let sizes = steps.iter().map(|step| match step {
-        UndoStep::Path {
-            before: PathBefore::File { base64, .. },
-            ..
-        } => base64.len(),
-        _ => 0,
-    });
-    (sizes.sum::<usize>() <= MAX_ORPHAN_BYTES).then_some(steps)
 }
 
 /// Lets a path be restored although its owner or group was pruned with it.

@@ -6,7 +6,7 @@ use crate::model::{Effect, OwnedResource, Ownership, PathKind};
 use crate::words::{AbsPath, ResourceId};
 
 /// Properties whose change leaves the content alone.
-const ATTRIBUTES: [&str; 3] = ["mode", "owner", "group"];
+pub(super) const ATTRIBUTES: [&str; 3] = ["mode", "owner", "group"];
 
 impl Run<'_, '_> {
     /// Copies the files that a change may replace or edit, unless runs have written them. A file that cannot be copied

@@ -149,7 +149,8 @@ impl<'c> Run<'c, '_> {
                 return Ok(false);
             }
         }
-        let checked = check(entry, system, &self.context(entry), false).result?;
+        let context = self.context(entry).with_unfinished(change.diff.has(Diff::UNFINISHED));
+        let checked = check(entry, system, &context, false).result?;
         if !matches!(&checked, Check::Change(diff) if *diff == change.diff) {
             return Ok(false);
         }

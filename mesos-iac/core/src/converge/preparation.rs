@@ -1,138 +1,239 @@
-//! Prepares the host before the first change. Starts tracking the run's processes and, with `--confirm`, saves the
-//! state needed to revert the run.
+//! Prepares the host for changes: tracks the run's processes, and saves what a revert or a restore needs.
 
 use super::event::{Event, Outcome};
 use super::executor::{Change, Run};
-use super::undo::undo_steps;
-use crate::model::{Diff, Entry, Inverse, Orphan, RefreshAction, Resource};
-use crate::plan::{CHANGES_STAY, COMMANDS_RERUN};
-use crate::state::UndoStep;
+use super::lockout::{Logins, disables_sshd, is_access_service};
+use super::login_account::{refer_to_saved_account, save_account};
+use super::undo::{try_undo_steps, undo_steps};
+use crate::model::{Check, Diff, Entry, Orphan, Ownership, RefreshAction, Resource, SystemError};
+use crate::plan::call_kind_catching_panics;
+use crate::sort::OrderBy as _;
+use crate::state::{Armed, UndoAction, UndoRecord, UndoStep};
 use crate::words::ResourceId;
+use std::collections::BTreeSet;
+
+/// Size of the undo log, in base64, beyond which only changes that may lock out are saved.
+const MAX_LOG_BYTES: usize = 256 << 20;
+
+/// The records of the actions that the run is about to begin.
+#[derive(Default)]
+struct Batch {
+    records: Vec<UndoRecord>,
+    may_lock_out: bool,
+    /// The reason why the actions must not begin.
+    error: Option<String>,
+    /// Size of the log with these records.
+    size: usize,
+}
 
 impl<'c> Run<'c, '_> {
-    /// Prepares the host for changes. Only the first call has an effect; later calls return the same result.
-    ///
-    /// # Errors
-    /// The automatic revert for `--confirm` cannot be set up. The caller must not make any change.
-    pub(super) fn prepare(&mut self) -> Result<(), String> {
-        if let Some(result) = &self.preparation {
-            return result.clone();
+    /// Prepares the host for changes. Only the first call has an effect.
+    pub(super) fn prepare(&mut self) {
+        if !std::mem::replace(&mut self.is_prepared, true) {
+            self.system.enclose();
+            self.record_relations();
+            self.record_unchecked_services();
         }
-        self.system.enclose();
-        self.record_relations();
-        self.record_unchecked_services();
-        let result = self.start_revert_guard();
-        self.preparation = Some(result.clone());
-        result
     }
 
-    /// With `--confirm`, starts the process that reverts the run if no confirmation arrives.
-    fn start_revert_guard(&mut self) -> Result<(), String> {
-        let Some(armed) = &self.options.confirm else {
-            return Ok(());
+    fn begin_batch(&mut self) -> Batch {
+        self.prepare();
+        let steps = self.store.undo.records().iter().flat_map(|record| &record.steps);
+        let mut batch = Batch {
+            size: steps.map(UndoStep::size).sum(),
+            ..Batch::default()
         };
-        let log = self.store.undo_log();
-        let log = log.ok_or("cannot use `--confirm`: the host stores no state, so it could not revert the run")?;
-        log.arm(armed, self.store.ledger()).map_err(|error| error.to_string())?;
-        if let Err(error) = self.system.start_guard() {
-            // The guard process did not start, so undo `log.arm`. The run has not changed anything yet, so there is
-            // nothing to revert.
-            log.disarm().map_err(|error| error.to_string())?;
-            return Err(error.to_string());
+        // A command or a package can change the account too, so it is saved before any change.
+        let is_saved = |record: &UndoRecord| matches!(record.action, UndoAction::Start);
+        if self.options.confirm.is_some() && !self.store.undo.unconfirmed().any(is_saved) {
+            self.logins = Logins::read(&self.options.logins, self.system);
+            let steps = self
+                .logins
+                .0
+                .iter()
+                .flat_map(|(name, account)| save_account(self.system, name, account));
+            batch.records.push(UndoRecord {
+                is_unconfirmed: true,
+                ..UndoRecord::new(UndoAction::Start, steps.collect())
+            });
         }
+        batch
+    }
+
+    /// Saves a batch. After an error, the caller must not begin its actions.
+    fn save_batch(&mut self, batch: Batch) -> Result<(), String> {
+        batch.error.map_or(Ok(()), Err)?;
+        // Any change can cut off a host that pulls, and no controller would notice.
+        let needs_guard = (batch.may_lock_out || self.exchange.extras().is_pulled) && !self.store.undo.is_armed();
+        if let Some(armed) = self.options.confirm.as_ref().filter(|_| needs_guard) {
+            self.arm(armed)?;
+        }
+        self.store.undo.push(batch.records).map_err(|error| error.to_string())
+    }
+
+    /// Makes the host revert the run by itself if this process ends without a confirmation.
+    fn arm(&mut self, armed: &Armed) -> Result<(), String> {
+        self.store.undo.arm(armed).map_err(|error| error.to_string())?;
+        match self.system.start_guard() {
+            // Without systemd, this process reverts after a lost connection, and the next run after a kill.
+            Ok(()) | Err(SystemError::Unsupported { .. } | SystemError::Unknowable { .. }) => {}
+            Err(error) => {
+                self.store.undo.disarm().map_err(|error| error.to_string())?;
+                return Err(error.to_string());
+            }
+        }
+        self.options.control.set_ends_packages(true);
         self.emit(Event::Armed(armed.within));
         Ok(())
     }
 
-    /// Prepares the host and, with `--confirm`, saves the state needed to revert each change. Returns the prepared
-    /// changes, and reports the rest as failed.
+    fn new_record(&self, action: UndoAction) -> UndoRecord {
+        UndoRecord {
+            is_unconfirmed: self.options.confirm.is_some(),
+            roles: self.revertible_turn().unwrap_or_default(),
+            ..UndoRecord::new(action, Vec::new())
+        }
+    }
+
+    fn add_change(
+        &self,
+        batch: &mut Batch,
+        id: &ResourceId,
+        resource: &dyn Resource,
+        diff: &Diff,
+        services: BTreeSet<ResourceId>,
+    ) {
+        let managed = self.store.ledger().owned.get(id).cloned();
+        let mut record = UndoRecord {
+            services,
+            ..self.new_record(UndoAction::Change {
+                id: id.clone(),
+                managed,
+            })
+        };
+        if !record.is_needed(true) {
+            return;
+        }
+
+        let targets = self.subscribers.targets_of(id);
+        let triggers_access = targets.iter().any(|(target, _)| is_access_service(target));
+        if batch.size < MAX_LOG_BYTES || triggers_access || self.logins.depend_on(resource, &[]) {
+            match try_undo_steps(self.system, resource, Some(diff)) {
+                Ok(steps) => record.steps = steps,
+                Err(error) if record.is_unconfirmed && resource.behavior().revert().is_some() => {
+                    batch.error = Some(format!("cannot save the state of {id} for a revert: {error}"));
+                }
+                Err(_) => {}
+            }
+        }
+        if record.is_unconfirmed && disables_sshd(&record.steps, diff, self.values.catalog, self.system) {
+            batch.error = Some(format!(
+                "cannot disable {id}: no boot would start sshd; if you intend that, add `--allow-lockout`"
+            ));
+        }
+        if record.steps.is_empty() && record.roles.is_empty() {
+            record
+                .steps
+                .extend(self.logins.declared_by(resource).and_then(refer_to_saved_account));
+        }
+        if !record.steps.iter().any(|step| step.path().is_some()) {
+            record.services.clear();
+        }
+        batch.size += record.steps.iter().map(UndoStep::size).sum::<usize>();
+        batch.may_lock_out |= triggers_access || self.logins.depend_on(resource, &record.steps);
+        batch.records.push(record);
+    }
+
+    /// Saves the state that the changes replace. Returns the changes, or reports them as failed.
     pub(super) fn prepare_changes(&mut self, changes: Vec<Change<'c>>) -> Vec<Change<'c>> {
         if changes.is_empty() {
             return changes;
         }
-        let mut ready = Vec::with_capacity(changes.len());
-        for change in changes {
-            let entry = change.entry;
-            let prepared = self
-                .prepare()
-                .and_then(|()| self.record_undo_steps(&entry.id, &*entry.resource, Some(&change.diff)))
-                .and_then(|()| self.save_fallbacks(&change));
-            match prepared {
-                Ok(()) => {
-                    self.keep_originals(&change);
-                    ready.push(change);
-                }
-                Err(reason) => self.finish_resource(change.index, entry, Outcome::Failed(reason), change.elapsed),
+        let mut batch = self.begin_batch();
+        for Change { entry, diff, .. } in &changes {
+            self.add_change(
+                &mut batch,
+                &entry.id,
+                &*entry.resource,
+                diff,
+                self.protected_services(&entry.id),
+            );
+        }
+
+        if let Err(reason) = self.save_batch(batch) {
+            for change in changes {
+                self.finish_resource(
+                    change.index,
+                    change.entry,
+                    Outcome::Failed(reason.clone()),
+                    change.elapsed,
+                );
             }
+            return Vec::new();
         }
-        ready
+        changes.iter().for_each(|change| self.keep_originals(change));
+        self.bind_files_to_accounts(changes.iter().map(|change| change.entry));
+        changes
     }
 
-    pub(super) fn record_orphan_undo_steps(&mut self, orphan: &Orphan) -> Result<(), String> {
-        match orphan.inverse.as_ref().map(Inverse::resource).transpose()? {
-            Some(inverse) => self.record_undo_steps(&orphan.id, &*inverse, None),
-            None => Ok(()),
-        }
-    }
-
-    /// If a revert may follow, saves the steps that undo a change of this resource. They record the current state of
-    /// everything that the change will affect, including the resources that it will refresh.
-    fn record_undo_steps(
-        &mut self,
-        id: &ResourceId,
-        resource: &dyn Resource,
-        change: Option<&Diff>,
-    ) -> Result<(), String> {
-        self.log_turn_change(id, resource, change)?;
-        let Some(log) = self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) else {
+    /// Saves the state that the removal of an orphan replaces.
+    pub(super) fn prepare_removal(&mut self, orphan: &Orphan) -> Result<(), String> {
+        let inverse = orphan.inverse.as_ref().and_then(|inverse| inverse.resource().ok());
+        let Some(inverse) = inverse.filter(|_| orphan.ownership != Ownership::Adopted) else {
             return Ok(());
         };
-        let mut steps = undo_steps(self.system, resource, change).map_err(|error| error.to_string())?;
-        if steps.is_empty() {
-            self.irreversible.push(id.clone());
+        let mut batch = self.begin_batch();
+        let services = self.services_needing_orphan(orphan);
+        if self.options.confirm.is_none() && services.is_empty() && self.revertible_turn().is_none() {
+            return Ok(());
         }
-        self.undo_index.add(id, &steps);
-        for (target, action) in self.subscribers.targets_of(id) {
-            if !target.depends_on_observed_values() {
-                steps.extend(self.collect_refresh_undo_steps(target, action)?);
-            }
+        let Ok(Check::Change(diff)) = call_kind_catching_panics("check", || inverse.behavior().check(self.system))
+        else {
+            return Ok(());
+        };
+
+        self.add_change(&mut batch, &orphan.id, &*inverse, &diff, services);
+        if let Some(record) = batch.records.last_mut().filter(|record| record.changed().is_some()) {
+            // Steps are undone from the last one, and a directory must exist before its entries.
+            record.steps.order_by(|one, other| other.path().cmp(&one.path()));
         }
-        log.remember(&steps).map_err(|error| error.to_string())
+        self.save_batch(batch)
     }
 
-    /// With `--confirm`, saves the steps that undo a refresh of `target`, if `target` uses observed values. Such steps
-    /// are normally saved with the change that triggers the refresh, but the values are not yet known at that time.
-    pub(super) fn record_late_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
-        match target.depends_on_observed_values() {
-            true => self.record_refresh_undo_steps(target, action),
-            false => Ok(()),
-        }
-    }
-
-    /// With `--confirm`, saves the steps that undo a refresh of `target`.
-    pub(super) fn record_refresh_undo_steps(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
-        match self.options.confirm.as_ref().and_then(|_| self.store.undo_log()) {
-            Some(log) => log
-                .remember(&self.collect_refresh_undo_steps(target, action)?)
-                .map_err(|error| error.to_string()),
-            None => Ok(()),
-        }
-    }
-
-    pub(super) fn collect_refresh_undo_steps(
+    /// Saves the state of a target before its refresh, which may leave it stopped.
+    pub(super) fn prepare_refresh(
         &mut self,
         target: &Entry,
         action: RefreshAction,
-    ) -> Result<Vec<UndoStep>, String> {
-        // A failed restart may leave the unit of `target` stopped. Save the unit's current state, so that a revert can
-        // restore it.
-        let mut steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;
-        steps.push(UndoStep::Refresh {
+        because: Vec<ResourceId>,
+    ) -> Result<(), String> {
+        let mut batch = self.begin_batch();
+        let mut record = self.new_record(UndoAction::Refresh {
+            target: target.id.clone(),
+            action,
+            because,
+        });
+        if !record.is_needed(true) {
+            return Ok(());
+        }
+
+        record.steps = undo_steps(self.system, &*target.resource, None);
+        record.steps.push(UndoStep::Refresh {
             target: target.resource.clone(),
             action,
         });
-        self.undo_index.add(&target.id, &steps);
-        Ok(steps)
+        batch.may_lock_out = is_access_service(target);
+        let is_unconfirmed = record.is_unconfirmed;
+        batch.records.push(record);
+        self.save_batch(batch)?;
+
+        // The refresh also puts the files of earlier runs and turns in force.
+        let takes_effect = |record: &mut UndoRecord| {
+            is_unconfirmed
+                && record.services.contains(&target.id)
+                && !std::mem::replace(&mut record.is_unconfirmed, true)
+        };
+        self.store.undo.update(takes_effect).map_err(|error| error.to_string())
     }
 
     /// Reports processes that commands left running. Does not terminate them, because a command may start a daemon on
@@ -144,20 +245,6 @@ impl<'c> Run<'c, '_> {
             self.emit(Event::Noted(format!(
                 "a command of this run is still running in the background: {processes}"
             )));
-        }
-    }
-
-    /// Reports the changes that are kept even if the run is reverted.
-    pub(super) fn report_irreversible(&mut self) {
-        self.irreversible.retain(|id| self.failed.get(id) != Some(&id));
-        for (ids, text) in [
-            (std::mem::take(&mut self.irreversible), CHANGES_STAY),
-            (std::mem::take(&mut self.rerun), COMMANDS_RERUN),
-        ] {
-            let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
-            if !ids.is_empty() {
-                self.emit(Event::Noted(format!("{text}: {}", ids.join(", "))));
-            }
         }
     }
 }

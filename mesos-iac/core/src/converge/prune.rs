@@ -29,6 +29,15 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
     }
     let orphans = store.ledger().orphans(catalog);
     for id in ids {
+        let marks = catalog
+            .entry(id)
+            .map(|entry| entry.marks_among(&store.ledger().unfinished, catalog));
+        for mark in marks.unwrap_or_default() {
+            store.settle(&LedgerRecord::Finished(mark));
+            on_event(Event::Noted(format!(
+                "the unfinished change of {id} now counts as done"
+            )));
+        }
         let Some(ownership) = store.ledger().owned.get(id).map(|owned| owned.ownership) else {
             continue;
         };
@@ -495,15 +504,14 @@ impl Run<'_, '_> {
         let id = &orphan.id;
         self.set_phase(&format!("removing {id}"));
         self.store.record_push([id]).map_err(|error| error.to_string())?;
-        self.prepare()?;
+        self.prepare();
         if removals.stays_in_server(id) {
             let relations = self.store.relations().with_left(id, &[]);
             self.store.set_relations(relations).map_err(|error| error.to_string())?;
         }
         let watchers = orphan.inverse.as_ref().map(|_| removals.watchers_of(id));
         let undeclared = self.subscribe_watchers(id, watchers.unwrap_or_default());
-        self.record_orphan_undo_steps(orphan)?;
-        self.save_fallbacks_of_orphan(orphan)?;
+        self.prepare_removal(orphan)?;
         let pending = self.journal_refreshes_of_removal(id)?;
         let outcome = self.prune_and_restore(
             catalog,
@@ -543,7 +551,13 @@ impl Run<'_, '_> {
         if self.exchange.extras().is_supporting {
             return;
         }
-        let may_return = |id: &ResourceId| self.fallbacks.can_restore(id);
+        let may_return = |id: &ResourceId| {
+            self.store
+                .undo
+                .records()
+                .iter()
+                .any(|record| record.changed() == Some(id) && !record.services.is_empty())
+        };
         let relations = self
             .store
             .relations()

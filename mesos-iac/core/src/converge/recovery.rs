@@ -3,7 +3,7 @@
 use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
 use super::refreshes::refresh_finished_event;
-use super::undo::{UndoOptions, undo_log};
+use super::undo::{UndoOptions, revert_unconfirmed};
 use crate::collect::CollectTree as _;
 use crate::model::{Catalog, Effect, Ledger};
 use crate::plan::reevaluate_pending_refreshes;
@@ -26,11 +26,11 @@ impl<'c> Run<'c, '_> {
             )));
         }
         let was_unconfirmed = self.store.unconfirmed().is_some();
-        self.revert_unconfirmed();
+        self.load_undo_log();
         self.recover_turn_log();
-        if self.options.confirm.is_some() || self.exchange.extras().reverts_failed_turns {
+        if !was_unconfirmed && (self.options.confirm.is_some() || self.exchange.extras().reverts_failed_turns) {
             // List the secrets that a revert could restore, and drop those that confirmed runs have replaced.
-            self.update_secret_files(catalog, was_unconfirmed);
+            self.update_secret_files(catalog);
         }
         self.boot = self.system.boot().unwrap_or_default();
         if self.store.ledger().owed.is_empty() {
@@ -86,22 +86,24 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Reverts an earlier `--confirm` run that was never confirmed, if there is one. A guard process on the host
-    /// normally reverts such a run. This function is the fallback in case that process has exited early.
-    fn revert_unconfirmed(&mut self) {
-        let (Some(_), Some(log)) = (self.store.unconfirmed(), self.store.undo_log()) else {
-            return;
+    /// Reads the undo log, and reverts an earlier run that was never confirmed. A guard process on the host normally
+    /// reverts such a run. This function is the fallback in case that process has exited early.
+    fn load_undo_log(&mut self) {
+        let mut log = std::mem::take(&mut self.store.undo);
+        let damage = log.load(self.store.ledger()).err();
+        let notes = if log.is_armed() {
+            self.set_phase("reverting an unconfirmed run");
+            self.system.enclose();
+            let (system, store) = (self.system, &mut *self.store);
+            let restore = &mut |entries, pending| store.promise(pending).and_then(|()| store.restore_managed(entries));
+            let reverted = revert_unconfirmed(&mut log, damage, system, UndoOptions::default(), restore);
+            self.end_guard();
+            reverted.into_report()
+        } else {
+            damage.iter().map(ToString::to_string).collect()
         };
-        self.set_phase("reverting an unconfirmed run");
-        self.system.enclose();
-        let (system, store) = (self.system, &mut *self.store);
-        let lines = undo_log(&log, system, UndoOptions::default(), &mut |ledger| {
-            store.take_back(ledger)
-        });
-        lines.into_iter().for_each(|line| self.emit(Event::Noted(line)));
-        if let Err(error) = self.system.end_guard() {
-            self.emit(Event::Noted(error.to_string()));
-        }
+        self.store.undo = log;
+        notes.into_iter().for_each(|line| self.emit(Event::Noted(line)));
     }
 
     /// Cleans up after an interrupted run: waits for the run's package transaction, removes the run's temporary files,

@@ -50,6 +50,9 @@ impl Event {
             Self::Inspected(found) => found.failed_checks.values_mut().for_each(|why| mask.mask_message(why)),
             Self::Retrying { why, .. } => mask.mask_message(why),
             Self::Noted(text) | Self::Damaged(text) => mask.mask_note(text),
+            Self::RunReverted { reason, actions, .. } => {
+                actions.iter_mut().chain([reason]).for_each(|text| mask.mask_note(text))
+            }
             Self::Earlier { events, .. } => *events = events.drain(..).map(|event| event.masked(mask)).collect(),
             Self::TurnFinished(result) => match &mut result.outcome {
                 TurnOutcome::Failed(reason) | TurnOutcome::Stopped(reason) => mask.mask_message(reason),

@@ -2,6 +2,7 @@
 
 use super::event::{Event, RefreshOutcome};
 use super::executor::Run;
+use super::retries::apply_remaining_changes;
 use crate::model::{
     AfterFailure, Catalog, Diff, Entry, Error, LedgerRecord, OwedRefresh, RefreshAction, RefreshCause, Refreshed,
     Subscription, System, SystemError, Timing,
@@ -76,6 +77,10 @@ pub(super) struct StartedRefresh<'c> {
 }
 
 impl StartedRefresh<'_> {
+    pub(super) fn is_of_service(&self) -> bool {
+        self.entry.as_kind::<crate::kinds::Service>().is_some()
+    }
+
     pub(super) fn execute(&self, system: &dyn System) -> Result<Refreshed, Error> {
         call_kind_catching_panics("refresh", || {
             self.entry.resource.behavior().refresh(system, self.pending.action)
@@ -178,21 +183,11 @@ impl<'c> Run<'c, '_> {
         } else if !self.turns.gate.may_change_now(entry) {
             RefreshOutcome::NotReached
         } else {
+            self.prepare();
             let preparation = self
-                .prepare()
-                .and_then(|()| self.guard_refresh(entry))
-                .and_then(|()| self.log_turn_refresh(entry, &pending))
-                .and_then(|()| self.record_late_undo_steps(entry, pending.action));
+                .guard_refresh(entry)
+                .and_then(|()| self.prepare_refresh(entry, pending.action, pending.because.keys().cloned().collect()));
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
-            // A revert (`--confirm`) cannot undo the rerun of a command, or a refresh that an earlier run left pending
-            // (`is_recovered`). Remember such refreshes for the report.
-            if preparation.is_ok() && self.options.confirm.is_some() {
-                match pending.action {
-                    _ if is_recovered => self.irreversible.push(entry.id.clone()),
-                    RefreshAction::Rerun => self.rerun.push(entry.id.clone()),
-                    RefreshAction::Reload | RefreshAction::Restart => {}
-                }
-            }
             self.set_phase(&format!("{} {}", pending.action, entry.id));
             match preparation {
                 Ok(caused) => return Some(StartedRefresh { entry, pending, caused }),
@@ -210,7 +205,19 @@ impl<'c> Run<'c, '_> {
     /// Retries a refresh if its first attempt has failed, and reports the result. A failed refresh stays pending.
     pub(super) fn end_refresh(&mut self, refresh: StartedRefresh<'c>, first: Result<Refreshed, Error>) {
         let system = self.system;
-        let result = self.retry_call(refresh.entry, first, || refresh.execute(system));
+        let (context, options) = (self.context(refresh.entry), self.options);
+        let result = self.retry_call(refresh.entry, first, || match context.is_unfinished() {
+            // The guard of a rerun could take the remains of the failed attempt for a result.
+            true => {
+                apply_remaining_changes(system, refresh.entry, &context, &options.versions).map(|()| Refreshed::Done)
+            }
+            false => refresh.execute(system),
+        });
+        let has_failed = !matches!(result, Ok(_) | Err(Error::System(SystemError::Unknowable { .. })));
+        if !has_failed && refresh.pending.action == RefreshAction::Rerun {
+            self.flush_output_of_commands();
+            self.record_success(refresh.entry);
+        }
         let StartedRefresh { entry, pending, caused } = refresh;
         let outcome = match result {
             Ok(refreshed) => {
@@ -260,6 +267,10 @@ impl<'c> Run<'c, '_> {
             before: None,
         };
         let (mut records, mut caused) = (vec![refresh_start_record(&entry.id)], Vec::new());
+        // A built-in step reruns what it applies, and its guard could skip the pending rerun.
+        if action == RefreshAction::Rerun && crate::model::registry::is_built_in(&entry.id) {
+            records.extend(entry.unfinished_mark().map(LedgerRecord::Unfinished));
+        }
         let is_change = entry.resource.behavior().is_changed_by(action);
         let required = self.subscribers.triggered_refreshes(&cause, self.boot.as_deref());
         for (target, mut record) in required.filter(|_| is_change) {
@@ -320,9 +331,6 @@ impl<'c> Run<'c, '_> {
 
     /// Records that a refresh is no longer pending, and reports its outcome.
     pub(super) fn finish_refresh(&mut self, entry: &Entry, refresh: &OwedRefresh, outcome: RefreshOutcome) {
-        if refresh.action == RefreshAction::Rerun {
-            self.flush_output_of_commands();
-        }
         self.clear_refresh(entry, refresh);
         let is_recovered = self.recovered.remove(&entry.id);
         self.emit(refresh_finished_event(&entry.id, refresh, is_recovered, outcome));

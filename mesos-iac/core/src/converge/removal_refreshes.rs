@@ -72,18 +72,11 @@ impl Run<'_, '_> {
 
     fn refresh_unmanaged_service(&mut self, id: &ResourceId, action: RefreshAction) -> Result<RefreshOutcome, String> {
         let service = Service::unmanaged(&id.key);
-        let entry = Entry {
-            id: id.clone(),
-            resource: Box::new(service.clone()),
-            after: Vec::new(),
-            refresh_on: Vec::new(),
-            retry: None,
-        };
+        let entry = Entry::unmanaged(Box::new(service.clone())).map_err(|error| error.to_string())?;
         if self.is_refresh_excluded_by_plan(&entry, action) {
             return Ok(RefreshOutcome::OutOfBounds);
         }
-        self.record_refresh_undo_steps(&entry, action)?;
-        self.log_unmanaged_refresh(&entry, action)?;
+        self.prepare_refresh(&entry, action, Vec::new())?;
         self.set_phase(&format!("{action} {id}"));
         Ok(
             match service

@@ -147,14 +147,14 @@ fn max_retries(entry: &Entry) -> u32 {
 
 /// Checks the resource again and applies only the changes that are still needed, because a failed attempt may have made
 /// some changes already.
-fn apply_remaining_changes(
+pub(super) fn apply_remaining_changes(
     system: &dyn System,
     entry: &Entry,
     context: &RunContext<'_>,
     versions: &BTreeMap<ResourceId, String>,
 ) -> Result<()> {
     let behavior = entry.resource.behavior();
-    match call_kind_catching_panics("check", || behavior.check_in_run(system, context))? {
+    match call_kind_catching_panics("check", || context.check(behavior, system))? {
         Check::NoChange => Ok(()),
         Check::Change(diff) => apply_single_change(system, entry, &diff, versions),
     }

@@ -2,6 +2,8 @@
 
 use super::event::{Event, Outcome};
 use super::executor::Run;
+use super::lockout::{find_sshd_error, is_sshd};
+use crate::kinds::Service;
 use crate::model::{Entry, Objection, Upcoming};
 use std::time::{Duration, Instant};
 
@@ -27,17 +29,21 @@ impl Run<'_, '_> {
         None
     }
 
-    /// Tests the files of a service before its restart or reload, and restores them if a safeguard rejects them.
+    /// Tests the files of a service before its restart or reload, and restores them if a safeguard or sshd rejects them.
     pub(super) fn guard_refresh(&mut self, entry: &Entry) -> Result<(), String> {
-        let restoring = self.safeguards.restoring(&entry.id);
-        let objection = restoring.iter().find_map(|one| one.find_objection(self.system));
+        let safeguards = self.safeguards.of_refresh(&entry.id);
+        let is_sshd = entry
+            .as_kind::<Service>()
+            .is_some_and(|service| is_sshd(&service.unit()));
+        let objection = is_sshd.then(|| find_sshd_error(self.system)).flatten();
+        let objection = objection.or_else(|| safeguards.iter().find_map(|one| one.find_objection(self.system)));
         objection.map_or(Ok(()), |message| Err(self.fall_back(entry, None, message)))
     }
 
     /// Turns the outcome of a resource into a failure if the resource is not in force. A resource with a pending refresh
     /// is verified after that refresh.
     pub(super) fn guard_outcome(&mut self, entry: &Entry, outcome: &mut Outcome) {
-        if self.safeguards.is_empty() {
+        if self.safeguards.is_empty() && !matches!(outcome, Outcome::Changed(_)) {
             return;
         }
         let is_pending = self.store.ledger().owed.contains_key(&entry.id);

@@ -2,6 +2,7 @@
 
 use super::event::{Event, Outcome};
 use super::executor::{Change, Run};
+use super::refreshes::StartedRefresh;
 use crate::kinds::Service;
 use crate::model::{AfterFailure, Diff, Entry, System, Timing, UnitAction};
 use crate::plan::{call_kind_catching_panics, describe_idle_timers, is_idle_timer, list_enabled_timers};
@@ -178,7 +179,17 @@ impl<'c> Run<'c, '_> {
                 }
             }
             let system = self.system;
-            for (refresh, result) in run_together(system, started, |refresh| refresh.execute(system)) {
+            let count = started.len();
+            let ends_run =
+                self.is_complete.is_some() && !self.turns.is_active && self.store.ledger().owed.len() == count;
+            let overlaps =
+                count > 0 && ends_run && started.iter().all(StartedRefresh::is_of_service) && self.may_test_early();
+            let refresh_all = || run_together(system, started, |refresh| refresh.execute(system));
+            let results = match overlaps {
+                true => self.overlap_login_with(count, refresh_all),
+                false => refresh_all(),
+            };
+            for (refresh, result) in results {
                 self.end_refresh(refresh, result);
             }
         }

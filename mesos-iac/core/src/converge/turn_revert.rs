@@ -1,4 +1,4 @@
-//! Reverts a failed turn of a rolling update (`apply --revert-failed`), with the undo steps of `--confirm`.
+//! Reverts a failed turn of a rolling update.
 //!
 //! The saved steps last as long as the turn is open. A turn that continues an interrupted one adds to them, so a revert
 //! always restores the state before the first attempt.
@@ -6,15 +6,12 @@
 use super::coordination::RevertedTurn;
 use super::event::Event;
 use super::executor::Run;
-use super::undo::{UndoOptions, undo_in_order, undo_steps};
+use super::undo::{UndoOptions, undo, undo_steps};
 use crate::collect::CollectTree as _;
-use crate::model::{
-    Catalog, Diff, Entry, Error, LedgerRecord, OwedRefresh, OwnedResource, RefreshAction, RefreshCause, Resource,
-    Result,
-};
+use crate::model::{Catalog, Diff, Entry, Error, LedgerRecord, OwnedResource, RefreshAction, RefreshCause, Result};
 use crate::plan::reevaluate_pending_refreshes;
 use crate::state::history::{Action, LogEntry, RecordedChange};
-use crate::state::{StateError, TurnAction, TurnRecord, UndoStep};
+use crate::state::{StateError, UndoAction, UndoRecord, UndoStep};
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,16 +33,17 @@ struct RevertWork {
 }
 
 impl<'c> Run<'c, '_> {
-    /// Takes over the saved steps of open turns. A run without `--revert-failed` deletes them, because they would lack
-    /// its changes.
+    /// Takes over the saved steps of open turns. A run that reverts no turns deletes them, because they would lack its
+    /// changes.
     pub(super) fn recover_turn_log(&mut self) {
         let open = self.store.unfinished_roles().updating.clone();
         let is_enabled = self.exchange.extras().reverts_failed_turns;
-        let log = &mut self.store.turn_log;
-        if let Err(error) = log
-            .load()
-            .and_then(|()| log.retain(|roles| is_enabled && roles.is_subset(&open)))
-        {
+        self.release_turns(|roles| !is_enabled || !roles.is_subset(&open));
+    }
+
+    fn release_turns(&mut self, is_over: impl Fn(&BTreeSet<String>) -> bool) {
+        let release = |record: &mut UndoRecord| is_over(&record.roles) && !std::mem::take(&mut record.roles).is_empty();
+        if let Err(error) = self.store.undo.update(release) {
             self.emit(Event::Noted(error.to_string()));
         }
     }
@@ -56,95 +54,53 @@ impl<'c> Run<'c, '_> {
             return Ok(());
         }
         let names = self.qualified_names(roles);
-        let lacks_previous_state = |role: &&usize| {
-            let (status, name) = (self.turns.status.roles[**role], &self.turns.updates[**role].role);
+        let lacks_previous_state = |role: &usize| {
+            let (status, name) = (self.turns.status.roles[*role], &self.turns.updates[*role].role);
             status.is_new || status.is_open && !self.turn_records(&names).any(|record| record.roles.contains(name))
         };
-        if let Some(&role) = roles.iter().find(lacks_previous_state) {
-            let role = self.turns.role_name(role);
-            self.emit(Event::Noted(format!(
-                "this turn cannot be reverted, because no earlier state of {role} is saved"
-            )));
+        if roles.iter().any(lacks_previous_state) {
             self.end_turn_log(roles);
             return Ok(());
         }
         let services = roles.iter().flat_map(|role| &self.turns.updates[*role].services);
         let mut steps = Vec::new();
         for entry in services.filter_map(|(id, _)| catalog.entry(id)) {
-            steps.extend(undo_steps(self.system, &*entry.resource, None)?);
+            steps.extend(undo_steps(self.system, &*entry.resource, None));
         }
-        let record = TurnRecord {
+        let record = UndoRecord {
             roles: names,
-            action: TurnAction::Start,
-            steps,
+            ..UndoRecord::new(UndoAction::Start, steps)
         };
-        self.store.turn_log.push(record).map_err(|error| state_error(&error))
+        self.store.undo.push(vec![record]).map_err(|error| state_error(&error))
     }
 
     /// Deletes the saved steps of a turn, which may contain secrets.
     pub(super) fn end_turn_log(&mut self, roles: &[usize]) {
         let names = self.qualified_names(roles);
-        if let Err(error) = self.store.turn_log.retain(|roles| roles.is_disjoint(&names)) {
-            self.emit(Event::Noted(error.to_string()));
-        }
-    }
-
-    /// Saves the steps that undo a change, if the current turn can be reverted.
-    pub(super) fn log_turn_change(
-        &mut self,
-        id: &ResourceId,
-        resource: &dyn Resource,
-        change: Option<&Diff>,
-    ) -> Result<(), String> {
-        let Some(roles) = self.revertible_turn() else {
-            return Ok(());
-        };
-        let action = TurnAction::Change {
-            id: id.clone(),
-            managed: self.store.ledger().owned.get(id).cloned(),
-        };
-        let steps = undo_steps(self.system, resource, change).map_err(|error| error.to_string())?;
-        let record = TurnRecord { roles, action, steps };
-        self.store.turn_log.push(record).map_err(|error| error.to_string())
-    }
-
-    /// Records the start of a refresh, if the current turn can be reverted.
-    pub(super) fn log_turn_refresh(&mut self, target: &Entry, refresh: &OwedRefresh) -> Result<(), String> {
-        let Some(roles) = self.revertible_turn() else {
-            return Ok(());
-        };
-        let action = TurnAction::Refresh {
-            target: target.id.clone(),
-            action: refresh.action,
-            because: refresh.because.keys().cloned().collect(),
-        };
-        let steps = undo_steps(self.system, &*target.resource, None).map_err(|error| error.to_string())?;
-        let record = TurnRecord { roles, action, steps };
-        self.store.turn_log.push(record).map_err(|error| error.to_string())
-    }
-
-    /// Saves the step that repeats the refresh of an undeclared service, if the current turn can be reverted.
-    pub(super) fn log_unmanaged_refresh(&mut self, target: &Entry, action: RefreshAction) -> Result<(), String> {
-        let Some(roles) = self.revertible_turn() else {
-            return Ok(());
-        };
-        let record = TurnRecord {
-            roles,
-            action: TurnAction::Refresh {
-                target: target.id.clone(),
-                action,
-                because: Vec::new(),
-            },
-            steps: self.collect_refresh_undo_steps(target, action)?,
-        };
-        self.store.turn_log.push(record).map_err(|error| error.to_string())
+        self.release_turns(|roles| !roles.is_disjoint(&names));
     }
 
     /// Reverts a failed turn whose steps are saved. Closes the turn if the host is healthy again, so that the scheduler
     /// ends its drains.
     pub(super) fn revert_turn(&mut self, roles: &[usize], catalog: &'c Catalog) {
-        if self.options.control.is_stopped() || self.turn_records(&self.qualified_names(roles)).next().is_none() {
+        if self.options.control.is_stopped() || !self.exchange.extras().reverts_failed_turns {
             return;
+        }
+        if self.turn_records(&self.qualified_names(roles)).next().is_none() {
+            let role = roles
+                .first()
+                .map(|role| self.turns.role_name(*role))
+                .unwrap_or_default();
+            return self.emit(Event::Noted(format!(
+                "this turn cannot be reverted, because no earlier state of {role} is saved"
+            )));
+        }
+        let services = roles.iter().flat_map(|role| &self.turns.updates[*role].services);
+        let mut services = services.filter_map(|(id, _)| catalog.entry(id));
+        if let Some(package) = services.find_map(|service| self.fallbacks.find_upgrade(service)) {
+            return self.emit(Event::Noted(format!(
+                "this turn is not reverted, because the previous files may not fit the new version of {package}"
+            )));
         }
         self.set_phase("reverting the turn");
         let work = self.collect_revert_work(roles, catalog);
@@ -166,17 +122,23 @@ impl<'c> Run<'c, '_> {
         let mut attempted = BTreeMap::<_, Vec<_>>::new();
         let names = self.qualified_names(roles);
         for record in self.turn_records(&names) {
-            work.steps.extend_from_slice(&record.steps);
+            // The refreshes of declared resources are derived below, in the order of the catalog.
+            let is_derived = matches!(&record.action, UndoAction::Refresh { because, .. } if !because.is_empty());
+            let steps = record
+                .steps
+                .iter()
+                .filter(|step| !is_derived || !matches!(step, UndoStep::Refresh { .. }));
+            work.steps.extend(steps.cloned());
             match &record.action {
-                TurnAction::Start => {}
-                TurnAction::Change { id, .. } if record.steps.is_empty() => {
+                UndoAction::Start => {}
+                UndoAction::Change { id, .. } if record.steps.is_empty() => {
                     work.kept.insert(id.clone());
                 }
-                TurnAction::Change { id, managed } => {
+                UndoAction::Change { id, managed } => {
                     work.managed.entry(id.clone()).or_insert_with(|| managed.clone());
                     work.changed.insert(id.clone());
                 }
-                TurnAction::Refresh {
+                UndoAction::Refresh {
                     target,
                     action,
                     because,
@@ -256,7 +218,7 @@ impl<'c> Run<'c, '_> {
             tries: if self.system.is_simulated() { 1 } else { MAX_ATTEMPTS },
             ..UndoOptions::default()
         };
-        let rollback = undo_in_order(&work.steps, self.system, options);
+        let rollback = undo(&work.steps, self.system, options);
         let errors = rollback.failed;
         actions.extend(rollback.done);
         let result = if errors.is_empty() {
@@ -277,7 +239,7 @@ impl<'c> Run<'c, '_> {
         }
         if !errors.is_empty() {
             // A file that was not restored keeps its new secret, but loses the entry that names it.
-            self.update_secret_files(catalog, self.options.confirm.is_some());
+            self.update_secret_files(catalog);
             // The old entries tell which restored files hold secrets. New resources may still exist, so they stay managed.
             work.managed.retain(|_, entry| entry.is_some());
             self.store
@@ -296,7 +258,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns the roles of the current turn, if its steps are saved.
-    fn revertible_turn(&self) -> Option<BTreeSet<String>> {
+    pub(super) fn revertible_turn(&self) -> Option<BTreeSet<String>> {
         let names = self.qualified_names(&self.turns.gate.granted);
         let is_saved = self.turn_records(&names).next().is_some();
         is_saved.then_some(names)
@@ -304,9 +266,9 @@ impl<'c> Run<'c, '_> {
 
     /// Returns the records that a turn of these roles may revert. A record with a further role would restart that role
     /// outside its turn.
-    fn turn_records<'s>(&'s self, names: &'s BTreeSet<String>) -> impl Iterator<Item = &'s TurnRecord> {
-        let records = self.store.turn_log.records().iter();
-        records.filter(move |record| record.roles.is_subset(names))
+    fn turn_records<'s>(&'s self, names: &'s BTreeSet<String>) -> impl Iterator<Item = &'s UndoRecord> {
+        let records = self.store.undo.records().iter();
+        records.filter(move |record| !record.roles.is_empty() && record.roles.is_subset(names))
     }
 
     fn qualified_names<'r>(&self, roles: impl IntoIterator<Item = &'r usize>) -> BTreeSet<String> {

@@ -1,14 +1,15 @@
-//! Reverts an unconfirmed run: restores its files and units, and refreshes the services that have read the changed
-//! files.
+//! Saves and restores files, units and the account of a login, and refreshes the services that have read the files.
 
+use super::login_account::restore_account;
+use super::originals::ATTRIBUTES;
 use crate::collect::CollectTree as _;
 use crate::model::{
-    Converge, Diff, Effect, Error, FileWrite, Ledger, PathAttributes, PathEntry, PathKind, RefreshAction, Resource,
-    Result, System, SystemError, UnitAction,
+    AfterFailure, Change, Converge, Diff, Effect, Error, FileWrite, LedgerRecord, OwnedResource, PathAttributes,
+    PathEntry, PathKind, RefreshAction, RefreshCause, Resource, Result, System, SystemError, Timing, UnitAction,
 };
 use crate::plan::call_kind_catching_panics;
 use crate::sort::OrderBy as _;
-use crate::state::{PathBefore, StateError, UndoLog, UndoStep};
+use crate::state::{PathBefore, StateError, UndoAction, UndoLog, UndoStep};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
@@ -17,14 +18,43 @@ use std::time::Duration;
 /// First word of the report line for a restored path.
 pub(crate) const RESTORED: &str = "restored";
 
+/// Limit for the content that is saved for one change, in base64.
+const MAX_CHANGE_BYTES: usize = 128 << 20;
+
 /// Returns the steps that undo a change. The steps record the current state of the resource's own paths and units, and
-/// of any other path that the change affects. Returns no steps if the change cannot be reverted.
-pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: Option<&Diff>) -> Result<Vec<UndoStep>> {
+/// of any other path that the change affects. Returns no steps if the change cannot be reverted. That is also the
+/// case if the state is unreadable or too large, which must not prevent the change.
+pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: Option<&Diff>) -> Vec<UndoStep> {
+    try_undo_steps(system, resource, change).unwrap_or_default()
+}
+
+pub(super) fn try_undo_steps(
+    system: &dyn System,
+    resource: &dyn Resource,
+    change: Option<&Diff>,
+) -> Result<Vec<UndoStep>> {
+    call_kind_catching_panics("check", || read_steps(system, resource, change))
+}
+
+fn read_steps(system: &dyn System, resource: &dyn Resource, change: Option<&Diff>) -> Result<Vec<UndoStep>> {
     let behavior = resource.behavior();
     let mut steps = Vec::new();
     if behavior.lasts() {
         return Ok(steps);
     }
+    let is_attribute = |change: &Change| ATTRIBUTES.contains(&change.property.as_str());
+    let keeps_content = change.is_some_and(|diff| diff.changes.iter().all(is_attribute));
+    let mut size = 0;
+    let mut save = |path: AbsPath| {
+        let before = read_path_state(system, &path, keeps_content)?;
+        let step = UndoStep::Path { path, before };
+        size += step.size();
+        match size <= MAX_CHANGE_BYTES {
+            true => Ok(step),
+            false => Err(Error::message("the files are too large")),
+        }
+    };
+
     let owned = behavior.effects().writes;
     let paths = owned.iter().filter(|effect| matches!(effect, Effect::Path(_))).count();
     for effect in owned {
@@ -34,13 +64,11 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
                 // Save the target instead of the link.
                 let location = if paths == 1 { behavior.location(system)? } else { None };
                 let path = location.unwrap_or(path);
-                let before = read_path_state(system, &path)?;
-                steps.push(UndoStep::Path { path, before });
+                steps.push(save(path)?);
             }
             Effect::FilePart(path, _) => {
                 let path = system.resolve(&path)?;
-                let before = read_path_state(system, &path)?;
-                steps.push(UndoStep::Path { path, before });
+                steps.push(save(path)?);
             }
             Effect::Unit(name) => {
                 // `triggers` are the socket, timer and path units that start this service. Stopping the service also
@@ -59,13 +87,11 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
         }
     }
     for path in change.map(|diff| behavior.touches(diff)).unwrap_or_default() {
-        let before = read_path_state(system, &path)?;
-        steps.push(UndoStep::Path { path, before });
+        steps.push(save(path)?);
     }
     if let Some(revert) = behavior.revert() {
         for path in revert.paths(system)? {
-            let before = read_path_state(system, &path)?;
-            steps.push(UndoStep::Path { path, before });
+            steps.push(save(path)?);
         }
         let action = RefreshAction::Reload;
         steps.extend(
@@ -77,7 +103,7 @@ pub(super) fn undo_steps(system: &dyn System, resource: &dyn Resource, change: O
     Ok(steps)
 }
 
-fn read_path_state(system: &dyn System, path: &AbsPath) -> Result<PathBefore> {
+pub(super) fn read_path_state(system: &dyn System, path: &AbsPath, omits_content: bool) -> Result<PathBefore> {
     let Some(entry) = system.entry(path)? else {
         return Ok(PathBefore::Absent);
     };
@@ -89,6 +115,7 @@ fn read_path_state(system: &dyn System, path: &AbsPath) -> Result<PathBefore> {
     } = entry;
     let attributes = PathAttributes { mode, owner, group };
     Ok(match kind {
+        PathKind::File if omits_content => PathBefore::Attributes(attributes),
         PathKind::File => PathBefore::file(&system.read(path)?.unwrap_or_default(), attributes),
         PathKind::Directory => PathBefore::Directory(attributes),
         PathKind::Symlink(target) => PathBefore::Symlink(target),
@@ -103,23 +130,14 @@ fn read_path_state(system: &dyn System, path: &AbsPath) -> Result<PathBefore> {
 /// Pause between two attempts to revert a run. An attempt can fail temporarily while a unit is starting.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
-/// The result of reverting a run.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Undone {
-    /// Lines of the report. Each line describes one completed action or one error.
-    pub lines: Vec<String>,
-    /// True if everything that can be restored was restored.
-    pub is_whole: bool,
-}
-
 /// Options for reverting a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct UndoOptions {
+pub(crate) struct UndoOptions {
     /// True if the host is booting. Services are then not refreshed, because they start later and read the restored
     /// files anyway.
-    pub is_boot: bool,
+    pub(crate) is_boot: bool,
     /// Maximum number of attempts.
-    pub tries: u32,
+    pub(crate) tries: u32,
 }
 
 impl Default for UndoOptions {
@@ -132,36 +150,11 @@ impl Default for UndoOptions {
     }
 }
 
-/// Restores the files and units to the state recorded in `steps`. Calling this function again is safe: a second call
-/// changes nothing, but may restart the same services again.
-pub fn undo(steps: &[UndoStep], system: &dyn System, options: UndoOptions) -> Undone {
-    let rollback = roll_back(steps, system, options, RefreshOrder::ById);
-    Undone {
-        is_whole: !rollback.is_incomplete,
-        lines: rollback.done.into_iter().chain(rollback.failed).collect(),
-    }
-}
-
-/// Like [`undo`], but performs the refreshes in the order of `steps`.
-pub(super) fn undo_in_order<'s>(steps: &[UndoStep], system: &'s dyn System, options: UndoOptions) -> Rollback<'s> {
-    roll_back(steps, system, options, RefreshOrder::AsListed)
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum RefreshOrder {
-    ById,
-    AsListed,
-}
-
-fn roll_back<'s>(
-    steps: &[UndoStep],
-    system: &'s dyn System,
-    options: UndoOptions,
-    order: RefreshOrder,
-) -> Rollback<'s> {
+/// Restores the state recorded in `steps`, and performs their refreshes in order. Calling this function again is safe: a
+/// second call changes nothing, but may restart the same services again.
+pub(super) fn undo<'s>(steps: &[UndoStep], system: &'s dyn System, options: UndoOptions) -> Rollback<'s> {
     let mut rollback = Rollback {
         system,
-        order,
         is_boot: options.is_boot,
         done: Vec::new(),
         failed: Vec::new(),
@@ -182,62 +175,113 @@ fn roll_back<'s>(
     rollback
 }
 
-/// Reverts the run that `log` records, restores the ledger by calling `restore_ledger`, and closes the log. Returns a
-/// report with one line per action. The first line states why the run was reverted and whether the revert succeeded.
-pub fn undo_log(
-    log: &UndoLog,
+/// The result of reverting the unconfirmed changes of a run.
+pub(crate) struct Reverted {
+    /// One line for each action and each error.
+    pub(crate) lines: Vec<String>,
+    pub(crate) is_whole: bool,
+}
+
+impl Reverted {
+    /// Returns the lines behind a first one that tells a later run what has happened.
+    pub(crate) fn into_report(self) -> Vec<String> {
+        let result = match self.is_whole {
+            true => "so it was reverted",
+            false => "and it could be reverted only in part",
+        };
+        let first = format!("an earlier run was not confirmed over a new connection, {result}");
+        std::iter::once(first).chain(self.lines).collect()
+    }
+}
+
+/// Entries of the ledger, each with its previous value.
+pub(super) type Entries = BTreeMap<ResourceId, Option<OwnedResource>>;
+
+/// Reverts the unconfirmed records of `log`, and disarms it. `damage` is the error of loading the log.
+pub(crate) fn revert_unconfirmed(
+    log: &mut UndoLog,
+    damage: Option<StateError>,
     system: &dyn System,
     options: UndoOptions,
-    restore_ledger: &mut dyn FnMut(Ledger) -> std::result::Result<(), StateError>,
-) -> Vec<String> {
-    let read = || Ok::<_, StateError>((log.steps()?, log.ledger()?));
-    let ((steps, unreadable), ledger) = match read() {
-        Ok(content) => content,
-        Err(error) => {
-            return vec![format!(
-                "an earlier run was not confirmed, and it cannot be reverted: {error}"
-            )];
+    restore_ledger: &mut dyn FnMut(Entries, Vec<LedgerRecord>) -> std::result::Result<(), StateError>,
+) -> Reverted {
+    let (mut steps, mut entries, mut refreshed, mut staying) =
+        (Vec::new(), Entries::new(), BTreeSet::new(), Vec::new());
+    let mut pending = Vec::new();
+    for record in log.unconfirmed() {
+        let mut repeats_refresh = true;
+        match &record.action {
+            UndoAction::Start => {}
+            UndoAction::Change { id, .. } if record.steps.is_empty() => staying.push(id.to_string()),
+            UndoAction::Change { id, managed } => drop(entries.entry(id.clone()).or_insert_with(|| managed.clone())),
+            UndoAction::Refresh {
+                target,
+                action,
+                because,
+            } if record.steps.is_empty() => {
+                let restored = because.iter().filter(|cause| entries.contains_key(cause));
+                pending.extend(restored.map(|cause| pending_refresh(target, *action, cause)));
+            }
+            UndoAction::Refresh { target, because, .. } => {
+                let is_restored = |cause| entries.contains_key(cause) || refreshed.contains(cause);
+                repeats_refresh = because.is_empty() || because.iter().any(is_restored);
+                refreshed.extend(repeats_refresh.then_some(target));
+            }
         }
-    };
-    let undone = undo(&steps, system, options);
-    let is_whole = undone.is_whole && unreadable.is_empty();
-    // Flush the restored files to disk before deleting their saved copies. Otherwise a power failure could lose both
-    // the files and the copies.
+        let is_due = |step: &&UndoStep| repeats_refresh || !matches!(step, UndoStep::Refresh { .. });
+        steps.extend(record.steps.iter().filter(is_due).cloned());
+    }
+
+    let rollback = undo(&steps, system, options);
+    let is_whole = !rollback.is_incomplete && damage.is_none();
+    let mut lines = [rollback.done, rollback.failed].concat();
+    lines.extend(damage.map(|error| format!("cannot revert all changes: {error}")));
+    lines.extend((!staying.is_empty()).then(|| format!("these changes stay: {}", staying.join(", "))));
+
+    // Flush the restored files before deleting their saved copies. Otherwise a power failure could lose both.
     let synced = system.sync_commands().and_then(|()| system.sync());
-    let closed = match (is_whole, &synced) {
-        (true, Ok(())) => restore_ledger(ledger).and_then(|()| log.disarm()).map(|()| None),
-        // Everything was restored, but the flush failed, and another revert would not fix that. `give_up` closes the
-        // log, but keeps the saved copies for the administrator.
-        (true, Err(_)) => restore_ledger(ledger).and_then(|()| log.give_up()).map(Some),
-        (false, _) => log.give_up().map(Some),
-    };
-    let first = match &closed {
-        Ok(saved_state) => {
-            let result = match is_whole {
-                true => "so it was reverted",
-                false => "and it could be reverted only in part",
-            };
-            let location = saved_state
-                .as_ref()
-                .map(|path| format!("; the previous state is stored in {}", path.display()));
-            format!(
-                "an earlier run was not confirmed over a new connection, {result}{}",
-                location.unwrap_or_default()
-            )
-        }
-        Err(error) => format!(
-            "an earlier run was not confirmed over a new connection, and it cannot be \
-             reverted: {error}"
-        ),
-    };
-    let unsynced = synced
-        .err()
-        .map(|error| format!("the restored files may be lost in a power failure: {error}"));
-    let unreadable = unreadable
-        .into_iter()
-        .map(|reason| format!("cannot revert a change: {reason}"));
-    let lines = std::iter::once(first).chain(undone.lines);
-    lines.chain(unreadable).chain(unsynced).collect()
+    let is_safe = is_whole && synced.is_ok();
+    lines.extend(
+        synced
+            .err()
+            .map(|error| format!("the restored files may be lost in a power failure: {error}")),
+    );
+    if !is_safe {
+        lines.push(match log.set_aside() {
+            Ok(file) => format!("the previous state is stored in {}", file.display()),
+            Err(error) => error.to_string(),
+        });
+    }
+    // After a partial revert, new resources may still exist, so they stay managed.
+    entries.retain(|_, entry| is_whole || entry.is_some());
+    let closed = [
+        restore_ledger(entries, pending),
+        log.disarm(),
+        log.update(|record| {
+            let is_reverted = std::mem::take(&mut record.is_unconfirmed);
+            if is_reverted {
+                record.services.clear();
+            }
+            is_reverted
+        }),
+    ];
+    lines.extend(closed.into_iter().filter_map(|result| Some(result.err()?.to_string())));
+    Reverted { lines, is_whole }
+}
+
+/// Returns the record that leaves a refresh to the next run.
+pub(crate) fn pending_refresh(target: &ResourceId, action: RefreshAction, cause: &ResourceId) -> LedgerRecord {
+    LedgerRecord::Owed {
+        cause: RefreshCause {
+            id: cause.clone(),
+            before: None,
+        },
+        target: target.clone(),
+        action,
+        timing: Timing::Delayed,
+        after_failure: AfterFailure::default(),
+        boot: None,
+    }
 }
 
 /// Saved states of systemd units, as `(name, was running, state of the unit file)`.
@@ -249,7 +293,12 @@ fn initial_states(steps: &[UndoStep]) -> (Vec<(&AbsPath, &PathBefore)>, SavedUni
     let (mut seen_paths, mut seen_units) = (BTreeSet::new(), BTreeSet::new());
     for step in steps {
         match step {
-            UndoStep::Path { path, before } if seen_paths.insert(path) => paths.push((path, before)),
+            // A later change may be the first that touches the content.
+            UndoStep::Path { path, before }
+                if seen_paths.insert((path, matches!(before, PathBefore::Attributes(_)))) =>
+            {
+                paths.push((path, before))
+            }
             UndoStep::Unit {
                 name,
                 was_running,
@@ -266,7 +315,6 @@ type VerbForms = (&'static str, &'static str);
 
 pub(super) struct Rollback<'a> {
     system: &'a dyn System,
-    order: RefreshOrder,
     is_boot: bool,
     pub(super) done: Vec<String>,
     pub(super) failed: Vec<String>,
@@ -289,6 +337,13 @@ impl Rollback<'_> {
             }
             if file_state.is_empty() {
                 self.disable_new_unit(name);
+            }
+        }
+        // The paths may need the account as their owner.
+        for step in steps.iter().rev() {
+            if let UndoStep::Account { path, name, lines } = step {
+                let result = restore_account(self.system, path, name, lines);
+                self.record_result((RESTORED, "restore"), &format!("{name} in {path}"), result);
             }
         }
         for (path, before) in paths.iter().rev() {
@@ -381,9 +436,7 @@ impl Rollback<'_> {
             }
         }
         let mut targets = Vec::from_iter(targets);
-        if self.order == RefreshOrder::AsListed {
-            targets.order_by_key(|(_, (.., position))| *position);
-        }
+        targets.order_by_key(|(_, (.., position))| *position);
         for (id, (target, action, _)) in targets {
             if self.refreshed.iter().any(|(done, _)| *done == id) {
                 continue;
@@ -465,12 +518,14 @@ fn set_unit_file_state(system: &dyn System, name: &str, file_state: &str) -> Res
 }
 
 fn restore_path(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Result<bool> {
-    if read_path_state(system, path)? == *before {
+    // A file that is too large to read differs from every saved one.
+    let current = read_path_state(system, path, !matches!(before, PathBefore::File { .. }));
+    if current.is_ok_and(|current| current == *before) {
         return Ok(false);
     }
     // If the file type at the path differs from the saved type, remove the current entry first.
     let must_be_removed = match (system.entry(path)?.map(|entry| entry.kind), before) {
-        (None, _) => false,
+        (None, _) | (_, PathBefore::Attributes(_)) => false,
         (Some(kind), PathBefore::File { .. }) => kind != PathKind::File,
         (Some(kind), PathBefore::Directory(_)) => kind != PathKind::Directory,
         (Some(kind), PathBefore::Symlink(_)) => !matches!(kind, PathKind::Symlink(_)),
@@ -496,6 +551,7 @@ fn restore_path(system: &dyn System, path: &AbsPath, before: &PathBefore) -> Res
             };
             system.write_file(path, &write)?;
         }
+        PathBefore::Attributes(attributes) => system.set_attributes(path, attributes)?,
         PathBefore::Directory(attributes) => system.create_directory(path, attributes)?,
         PathBefore::Symlink(target) => system.write_symlink(path, target)?,
     }

@@ -32,7 +32,8 @@ impl<'c> Run<'c, '_> {
         if has_state
             && entry.as_kind::<Command>().is_none()
             && !self.system.is_simulated()
-            && let Ok(Check::Change(diff)) = check(entry, self.system, &self.context(entry), false).result
+            && let Ok(Check::Change(diff)) =
+                check(entry, self.system, &self.context(entry).with_unfinished(false), false).result
         {
             let rest = diff
                 .changes

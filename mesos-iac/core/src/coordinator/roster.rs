@@ -22,10 +22,8 @@ pub(crate) struct RunSettings {
     pub(crate) turns: RollingUpdateOptions,
     /// Resources that `--only` selects on each host. Empty without this option.
     pub(crate) only: SelectedResourcesByHost,
-    /// True if `apply` creates a plan before it changes anything, because a saved plan or `--confirm` was given.
+    /// True if `apply` creates a plan before it changes anything, because a saved plan was given.
     pub(crate) plans_first: bool,
-    /// True if the hosts revert their changes unless the controller confirms the run (`--confirm`).
-    pub(crate) needs_confirmation: bool,
     /// True if the run deploys workloads for a cluster scheduler. Such a run involves only the selected hosts, and has
     /// no rolling updates.
     pub(crate) is_deployment: bool,
@@ -59,7 +57,7 @@ pub(crate) struct Participant<'c> {
 
 #[cfg(feature = "controller")]
 impl<'c> Participant<'c> {
-    /// Returns a host that pulls, with the data of `apply --confirm`. It exports no values.
+    /// Returns a host that pulls. It exports no values.
     pub(crate) fn pulling(catalog: &'c Catalog, updates: Option<&HostUpdates>) -> Self {
         let mut turns = updates.cloned();
         if let Some(updates) = &mut turns {
@@ -153,9 +151,8 @@ impl<'c> Roster<'c> {
         roster.add_supporting_hosts(compiled, turns.keys(), settings);
         for participant in &mut roster.participants {
             participant.extras.turns = turns.remove(participant.name());
-            if let Some(updates) = &mut participant.extras.turns
-                && (settings.needs_confirmation || settings.turns.reverts_failed_turns)
-            {
+            if let Some(updates) = &mut participant.extras.turns {
+                participant.extras.reverts_failed_turns = mode == Mode::Apply && !settings.turns.keeps_failed;
                 add_triggers_to_updates(updates, &participant.catalog);
             }
             if settings.lacks_secrets {
@@ -194,7 +191,7 @@ impl<'c> Roster<'c> {
             Mode::Plan => &[Phase::Plan],
             Mode::Apply if settings.plans_first => &[Phase::Plan, Phase::Apply],
             Mode::Apply => &[Phase::Apply],
-            Mode::Orphans | Mode::Look | Mode::Forget | Mode::Confirm => &[],
+            Mode::Orphans | Mode::Look | Mode::Forget => &[],
         };
         let participant = |catalog: &'c Catalog| Participant {
             catalog: Cow::Borrowed(catalog),
@@ -207,7 +204,6 @@ impl<'c> Roster<'c> {
                 },
                 only: settings.only.get(&catalog.host).cloned(),
                 may_reboot: mode == Mode::Apply && catalog.entries.iter().any(crate::model::Entry::is_reboot),
-                reverts_failed_turns: settings.turns.reverts_failed_turns,
                 ..RunExtras::default()
             },
         };

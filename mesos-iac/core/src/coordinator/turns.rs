@@ -28,8 +28,8 @@ pub(crate) struct RollingUpdateOptions {
     pub(crate) allowed_down: usize,
     /// Number of batches after which the rolling updates pause, so that no further host is updated.
     pub(crate) pause_after: Option<usize>,
-    /// Makes hosts revert their failed turns.
-    pub(crate) reverts_failed_turns: bool,
+    /// True if a failed turn stays as it is (`--keep-failed`).
+    pub(crate) keeps_failed: bool,
 }
 
 /// The next step of the scheduler. Each batch passes through the steps in this order.

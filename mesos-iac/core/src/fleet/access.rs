@@ -1,13 +1,16 @@
 //! Logs in to a host, over SSH or locally, and runs scripts there as root.
 
 use super::bootstrap;
+use super::confirmation::LoginTest;
 use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask};
+use super::large_texts::LargeTexts;
 use super::mirrors::Mirrors;
 use super::sudo_password::SudoPassword;
 use crate::transport::{Channel, Route, Session, exec_locally};
 use crate::words::{HostName, HumanDuration};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Connection settings that supplement [`FleetOptions`].
@@ -20,6 +23,16 @@ pub(crate) struct Access {
     pub(crate) local: Option<HostName>,
     pub(crate) password: Option<SudoPassword>,
     pub(crate) mirrors: Mirrors,
+    pub(crate) texts: LargeTexts,
+    /// The test of each host whose run must prove a new login.
+    pub(crate) login_tests: BTreeMap<HostName, Arc<LoginTest>>,
+}
+
+/// A way to become root on a host.
+#[derive(Debug, Clone)]
+pub(crate) struct Credentials {
+    pub(crate) route: Route,
+    pub(crate) password: Option<SudoPassword>,
 }
 
 impl Access {
@@ -30,22 +43,30 @@ impl Access {
         options: &FleetOptions,
         needs_new_connection: bool,
     ) -> Result<Login<'a>, HostError> {
-        let session = if self.local.as_ref() == Some(&task.host) {
-            None
-        } else {
-            let route = self.routes.get(&task.host).cloned();
-            let mut route = route.unwrap_or_else(|| Route::direct(&task.target, &options.ssh));
-            if needs_new_connection {
-                route.require_new_connection();
-            }
-            Some(Session::connect_via_route(options.method, &route).await?)
-        };
-        Ok(Login {
-            host: &task.host,
-            session,
-            password: self.password.as_ref(),
-            response_timeout: options.silence,
-        })
+        if self.local.as_ref() == Some(&task.host) {
+            return Ok(Login {
+                host: &task.host,
+                session: None,
+                password: self.password.clone(),
+                response_timeout: options.silence,
+            });
+        }
+
+        // The run may have closed its own login, and tested another one.
+        let tested = self
+            .login_tests
+            .get(&task.host)
+            .and_then(|test| test.working())
+            .cloned();
+        let credentials = tested.unwrap_or_else(|| Credentials {
+            route: self
+                .routes
+                .get(&task.host)
+                .cloned()
+                .unwrap_or_else(|| Route::direct(&task.target, &options.ssh)),
+            password: self.password.clone(),
+        });
+        Login::open(&task.host, &credentials, options, needs_new_connection).await
     }
 }
 
@@ -54,14 +75,32 @@ pub(super) struct Login<'a> {
     host: &'a HostName,
     /// SSH session, or `None` if the host is the local machine.
     session: Option<Session>,
-    password: Option<&'a SudoPassword>,
+    password: Option<SudoPassword>,
     response_timeout: Duration,
 }
 
-impl Login<'_> {
+impl<'a> Login<'a> {
+    pub(super) async fn open(
+        host: &'a HostName,
+        credentials: &Credentials,
+        options: &FleetOptions,
+        needs_new_connection: bool,
+    ) -> Result<Self, HostError> {
+        let Credentials { mut route, password } = credentials.clone();
+        if needs_new_connection {
+            route.require_new_connection();
+        }
+        Ok(Self {
+            host,
+            session: Some(route.log_in(options.method).await?),
+            password,
+            response_timeout: options.silence,
+        })
+    }
+
     /// Starts a POSIX shell script as root.
     pub(super) async fn run_as_root(&self, script: &str) -> Result<Channel, HostError> {
-        let Some(password) = self.password else {
+        let Some(password) = &self.password else {
             return self.exec(&bootstrap::root_command_line(script)).await;
         };
         let channel = self.exec(&bootstrap::root_command_line_with_password(script)).await?;

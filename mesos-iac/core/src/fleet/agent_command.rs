@@ -2,7 +2,7 @@
 
 use super::access::Access;
 use super::bootstrap::{AGENT_MISSING_MARKER, COMMAND_STARTED_MARKER, agent_command_script};
-use super::conversation::{UploadRequest, find_subslice, last_lines};
+use super::conversation::{find_subslice, last_lines, parse_arch};
 use super::error::HostError;
 use super::hosts::{FleetOptions, HostTask, start_failure_hint};
 use super::upload::install_agent;
@@ -82,11 +82,11 @@ async fn run_on_host(
             let hint = start_failure_hint(&why, captured.status.code, &program);
             return Err(HostError::Start { why, hint });
         };
-        let request = UploadRequest::parse(String::from_utf8_lossy(rest).lines().next().unwrap_or_default())?;
-        let suitable = options.agents.choose(Some(&request.arch))?;
+        let arch = parse_arch(String::from_utf8_lossy(rest).lines().next().unwrap_or_default().trim())?;
+        let suitable = options.agents.choose(Some(&arch))?;
         // The host may already have the agent of its architecture.
         if has_switched || suitable.digest() == program.digest() {
-            install_agent(&login, &suitable, request.packing, options.silence).await?;
+            install_agent(&login, &suitable, options.silence).await?;
             is_uploaded = true;
         }
         (program, has_switched) = (suitable, true);

@@ -1,20 +1,14 @@
 //! Shell scripts that install and start an agent on a host. The scripts consist of constant text and the agent's
 //! hexadecimal digest.
 
-use super::packing::Packing;
-
 /// Directories in which agents are installed, in order of preference. The scripts skip directories on `noexec` file
 /// systems. Other users cannot plant an agent: only root or root's group can write to the parent directories, and the
 /// scripts execute only files that root owns.
 const AGENT_DIRECTORIES: &str =
     "/var/lib/mesos-iac/agents /opt/mesos-iac/agents /usr/local/lib/mesos-iac/agents /root/.mesos-iac/agents";
 
-/// Marker that a host prints if the agent is not installed. On the same line follow [`HAS_XZ_MARKER`]
-/// if it applies, and the host's architecture.
+/// Marker that a host prints if the agent is not installed. The host's architecture follows on the same line.
 pub(super) const AGENT_MISSING_MARKER: &[u8] = b"\n\0mesos-iac missing\0 ";
-
-/// Marker that a host prints if it has the program `xz`.
-pub(super) const HAS_XZ_MARKER: &str = "xz ";
 
 /// Marker that precedes the output of a command of the agent.
 pub(super) const COMMAND_STARTED_MARKER: &[u8] = b"\0mesos-iac started\n";
@@ -57,8 +51,7 @@ fn script_with_agent(digest: &str, action: &str) -> String {
     format!(
         "for d in {AGENT_DIRECTORIES}; do a=$d/{digest}; [ -s \"$a\" ] && [ -x \
                  \"$a\" ] && [ -O \"$a\" ] && {action}; done; \
-         printf '\\n\\000mesos-iac missing\\000 %s%s\\n' \"$(command -v xz >/dev/null && echo '{HAS_XZ_MARKER}')\" \
-         \"$(uname -m)\""
+         printf '\\n\\000mesos-iac missing\\000 %s\\n' \"$(uname -m)\""
     )
 }
 
@@ -73,12 +66,11 @@ pub(super) fn strip_script_prefix(line: &str) -> &str {
 ///
 /// The argument `unique` is used in the name of the temporary file, so that concurrent uploads don't collide. The
 /// script keeps the five newest agents.
-pub(super) fn agent_upload_script(digest: &str, packing: Packing, unique: &str) -> String {
-    upload_script_for_directories(AGENT_DIRECTORIES, digest, packing, unique)
+pub(super) fn agent_upload_script(digest: &str, unique: &str) -> String {
+    upload_script_for_directories(AGENT_DIRECTORIES, digest, unique)
 }
 
-fn upload_script_for_directories(directories: &str, digest: &str, packing: Packing, unique: &str) -> String {
-    let unpack = packing.program();
+fn upload_script_for_directories(directories: &str, digest: &str, unique: &str) -> String {
     format!(
         "umask 077; for d in {directories}; do \
          mkdir -p \"$d\" 2>/dev/null || continue; [ -O \"$d\" ] || continue; t=$d/.{digest}.{unique}; \
@@ -86,7 +78,7 @@ fn upload_script_for_directories(directories: &str, digest: &str, packing: Packi
          [ -x \"$t\" ] || {{ rm -f \"$t\"; continue; }}; \
          (while sleep 2 <&- >&- 2>&-; do echo mesos-iac received $(($(wc -c 2>/dev/null < \"$t\"))); done) & \
          trap \"kill $!; rm -f '$t'\" EXIT; \
-         {unpack} -dc > \"$t\" || {{ echo \"unpacking in $d failed: no space left, or {unpack} is missing\"; exit 1; }}; \
+         gzip -dc > \"$t\" || {{ echo \"unpacking in $d failed: no space left, or gzip is missing\"; exit 1; }}; \
          [ \"$(sha256sum < \"$t\" | cut -c 1-64)\" = {digest} ] || {{ echo \"damaged during the transfer\"; exit 1; }}; \
          sync \"$t\" 2>/dev/null || sync; mv -f \"$t\" \"$d/{digest}\" || exit 1; \
          ls -t \"$d\" | tail -n +6 | while read -r old; do rm -f \"$d/$old\"; done; \
@@ -153,11 +145,7 @@ mod tests {
             &["kinds"]
         )));
         assert!(has_valid_shell_syntax(&agent_start_script(&"0".repeat(64))));
-        assert!(has_valid_shell_syntax(&agent_upload_script(
-            &"0".repeat(64),
-            Packing::Xz,
-            "1-2"
-        )));
+        assert!(has_valid_shell_syntax(&agent_upload_script(&"0".repeat(64), "1-2")));
     }
 
     #[test]
@@ -172,7 +160,7 @@ mod tests {
     /// that directory.
     fn run_upload(bytes: &[u8], digest: &str) -> (String, Vec<String>) {
         let directory = tempfile::tempdir().unwrap();
-        let script = upload_script_for_directories(directory.path().to_str().unwrap(), digest, Packing::Gzip, "1-2");
+        let script = upload_script_for_directories(directory.path().to_str().unwrap(), digest, "1-2");
         let mut shell = Command::new("sh")
             .args(["-c", &script])
             .stdin(Stdio::piped())
@@ -208,11 +196,9 @@ mod tests {
     #[test]
     fn start_script_prints_marker_for_missing_agent() {
         let marker = std::str::from_utf8(AGENT_MISSING_MARKER).unwrap();
-        for (functions, expected) in [("", "sparc"), ("xz() { :; }; ", "xz sparc")] {
-            let script = agent_start_script(&"0".repeat(64));
-            let script = format!("PATH=/nowhere; uname() {{ echo sparc; }}; {functions}{script}");
-            let output = Command::new("sh").args(["-c", &script]).output().unwrap();
-            assert_eq!(output.stdout, format!("{marker}{expected}\n").as_bytes());
-        }
+        let script = agent_start_script(&"0".repeat(64));
+        let script = format!("PATH=/nowhere; uname() {{ echo sparc; }}; {script}");
+        let output = Command::new("sh").args(["-c", &script]).output().unwrap();
+        assert_eq!(output.stdout, format!("{marker}sparc\n").as_bytes());
     }
 }

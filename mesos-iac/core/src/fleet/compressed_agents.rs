@@ -2,9 +2,8 @@
 
 use crate::atomic_file::{self, ORDINARY};
 use crate::model::Sha256Digest;
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -23,8 +22,7 @@ pub(super) fn load(directory: &Path, name: &str) -> Option<Arc<[u8]>> {
 
 /// Stores a compressed agent behind its own checksum, and deletes the oldest files.
 pub(super) fn store(directory: &Path, name: &str, compressed: &[u8]) -> io::Result<()> {
-    // A cluster program that serves as the agent contains its definition.
-    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    fs::create_dir_all(directory)?;
     let content = [Sha256Digest::of(compressed).to_string().as_bytes(), compressed].concat();
     atomic_file::replace(&directory.join(name), ORDINARY, &content)?;
 

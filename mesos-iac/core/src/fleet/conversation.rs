@@ -1,9 +1,8 @@
 //! Exchanges messages with the agent on one host.
 
-use super::bootstrap::{AGENT_MISSING_MARKER, HAS_XZ_MARKER};
+use super::bootstrap::AGENT_MISSING_MARKER;
 use super::error::HostError;
 use super::event::HostResult;
-use super::packing::Packing;
 use crate::agent::{Answer, Frame, FrameError, GREETING, Reply, decode_answer, decode_header, exchange};
 use crate::converge::Event;
 use crate::model::run::exchange::HostMessage;
@@ -24,29 +23,10 @@ const MAX_QUOTED_CHARS: usize = 200;
 pub(super) enum StartResponse {
     /// The agent has started.
     Agent,
-    /// The requested agent is not installed.
-    Missing(UploadRequest),
+    /// The requested agent is not installed on the host, which has this architecture.
+    Missing(Arch),
     /// Standard output ended before the agent started or was reported missing.
     Ended(HostError),
-}
-
-/// The agent that a host without one can use.
-pub(super) struct UploadRequest {
-    pub(super) arch: Arch,
-    /// The smallest form that the host can unpack.
-    pub(super) packing: Packing,
-}
-
-impl UploadRequest {
-    /// Parses the text after [`AGENT_MISSING_MARKER`].
-    pub(super) fn parse(line: &str) -> Result<Self, HostError> {
-        let (machine, packing) = match line.strip_prefix(HAS_XZ_MARKER) {
-            Some(machine) => (machine, Packing::Xz),
-            None => (line, Packing::Gzip),
-        };
-        let arch = parse_arch(machine.trim())?;
-        Ok(Self { arch, packing })
-    }
 }
 
 /// Receives the messages of an agent.
@@ -87,7 +67,7 @@ impl AgentReader {
             if let Some(index) = find_subslice(&self.buffer, AGENT_MISSING_MARKER) {
                 let rest = &self.buffer[index + AGENT_MISSING_MARKER.len()..];
                 if let Some(end) = rest.iter().position(|byte| *byte == b'\n') {
-                    return UploadRequest::parse(&String::from_utf8_lossy(&rest[..end])).map(StartResponse::Missing);
+                    return parse_arch(String::from_utf8_lossy(&rest[..end]).trim()).map(StartResponse::Missing);
                 }
             }
             if self.buffer.len() > MAX_BANNER_BYTES {
@@ -227,7 +207,7 @@ pub(super) fn find_subslice(haystack: &[u8], needle: &[u8]) -> Option<usize> {
 }
 
 /// Parses the output of `uname -m`. Accepts only a single word, because a host's output is untrusted.
-fn parse_arch(machine: &str) -> Result<Arch, HostError> {
+pub(super) fn parse_arch(machine: &str) -> Result<Arch, HostError> {
     let is_word =
         !machine.is_empty() && machine.len() <= 16 && machine.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
     if is_word {

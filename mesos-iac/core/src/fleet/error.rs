@@ -53,10 +53,10 @@ pub enum HostError {
     /// The agent sent nothing within the response timeout.
     #[error("timed out: the mesos-iac agent sent nothing for {0}")]
     Silent(HumanDuration),
-    /// The host could not be reached over a new connection after a run with `--confirm`.
-    #[error("cannot confirm the run over a new connection: {why}; the host reverts the changes")]
+    /// The connection was lost after a change that may lock out.
+    #[error("disconnected after a change that may lock out: {why}; the host reverts the changes")]
     Unconfirmed {
-        /// Reason why the new connection failed.
+        /// Reason for the loss.
         why: String,
     },
     /// The host did not come back after a reboot.

@@ -47,7 +47,7 @@ pub enum FleetEvent {
         /// Name of the host.
         host: HostName,
     },
-    /// A run with `--confirm` was confirmed over a new connection, so the host will not revert it. Emitted at most
+    /// A run that had armed its revert was confirmed over a new connection, so the host will not revert it. Emitted at most
     /// once.
     HostConfirmed {
         /// Name of the host.

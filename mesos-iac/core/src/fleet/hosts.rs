@@ -1,11 +1,9 @@
 use super::access::{Access, Login};
 use super::bootstrap;
-use super::confirmation::{retry_within, test_connection};
-use super::conversation::{AgentReader, Listener, StartResponse, UploadRequest, capture_start_failure, send};
+use super::conversation::{AgentReader, Listener, StartResponse, capture_start_failure, send};
 use super::error::HostError;
 use super::event::{FleetEvent, HostResult, Traffic};
 use super::mirrors::{Mirrors, send_file};
-use super::packing::Packing;
 use super::program::{AgentProgram, AgentPrograms};
 use super::reboot::HostReboot;
 use super::relay::CoordinatorRelay;
@@ -67,8 +65,6 @@ pub struct HostTask {
     pub arch: Option<Arch>,
     /// Encoded requests for the agent.
     pub requests: Vec<u8>,
-    /// Request that confirms the run over a new connection. `None` if the run needs no confirmation.
-    pub confirmation: Option<Confirmation>,
 }
 
 /// A task that may leave its requests empty until its host starts, so that only the running hosts take memory.
@@ -84,15 +80,6 @@ impl From<HostTask> for QueuedTask {
     fn from(task: HostTask) -> Self {
         Self { task, complete: None }
     }
-}
-
-/// The data needed to confirm a run that uses `--confirm`.
-#[derive(Clone)]
-pub struct Confirmation {
-    /// Encoded requests that tell the agent to confirm the run.
-    pub requests: Vec<u8>,
-    /// Time limit for the confirmation. After this time, the host reverts the run.
-    pub within: Duration,
 }
 
 // `Debug` is implemented by hand to hide the content of `requests`, which may contain secrets.
@@ -229,14 +216,12 @@ async fn run_host(
         test_request: &test_request,
         has_report: false,
         revert: RevertState::Unprepared,
-        is_confirming: false,
         file_requests: None,
         suspension: None,
         suspensions: 0,
     };
     match run.execute().await {
-        // With `--confirm`, the host reverts its changes unless the controller confirms them. A host that disconnects
-        // or stops answering gets no confirmation, so report its run as unconfirmed.
+        // An armed host that disconnects or stops answering reverts its changes.
         Err(HostError::Lost(why)) if run.revert == RevertState::Armed => Err(HostError::Unconfirmed { why }),
         Err(error @ HostError::Silent(_)) if run.revert == RevertState::Armed => {
             Err(HostError::Unconfirmed { why: error.to_string() })
@@ -245,10 +230,10 @@ async fn run_host(
     }
 }
 
-/// State of a host's automatic revert in a run with `--confirm`.
+/// State of a host's automatic revert.
 #[derive(PartialEq, Eq)]
 enum RevertState {
-    /// The run has changed nothing, or needs no confirmation.
+    /// The run has made no change that may lock out, or has been reverted.
     Unprepared,
     /// The host reverts changes unless the run is confirmed.
     Armed,
@@ -266,18 +251,14 @@ struct HostRun<'a> {
     events: &'a Sender<FleetEvent>,
     relay: &'a CoordinatorRelay,
     sent: &'a Rc<SentBytes>,
-    /// Notified when the host, during its turn in a rolling update, asks the controller to test a new connection. A
-    /// successful test confirms the changes of that turn.
+    /// Notified when the host asks the controller to test a new login.
     test_request: &'a Notify,
     /// True if the host has sent events that the controller must acknowledge. Without an acknowledgment, the host
     /// assumes that the events were lost, and keeps them to report in the next run.
     has_report: bool,
     revert: RevertState,
-    /// True once the run is over and the controller has begun to confirm it. From then on, messages come from the agent
-    /// that handles the confirmation, and are not reported as part of the run.
-    is_confirming: bool,
     /// Queue of the files that the running agent has requested.
-    file_requests: Option<mpsc::Sender<PathBuf>>,
+    file_requests: Option<mpsc::UnboundedSender<Upload>>,
     /// Pending reboot request from the agent. The reboot starts after the agent has exited.
     suspension: Option<Box<Suspension>>,
     /// Number of reboot requests that have been handled so far.
@@ -286,7 +267,7 @@ struct HostRun<'a> {
 
 impl Listener for HostRun<'_> {
     fn on_welcome(&mut self, facts: Facts) {
-        if self.is_confirming || self.suspensions > 0 {
+        if self.suspensions > 0 {
             return;
         }
         let host = self.task.host.clone();
@@ -294,7 +275,7 @@ impl Listener for HostRun<'_> {
     }
 
     fn on_event(&mut self, event: Event) {
-        if self.is_confirming || self.suspension.is_some() {
+        if self.suspension.is_some() {
             return;
         }
         if Mirrors::allows_clients_to_start(&event, &self.options.stop) {
@@ -304,6 +285,7 @@ impl Listener for HostRun<'_> {
         self.has_report |= event.is_worth_keeping();
         match event {
             Event::Armed(_) => self.revert = RevertState::Armed,
+            Event::RunReverted { .. } => self.revert = RevertState::Unprepared,
             Event::TurnConfirmed { is_complete: true } => self.revert = RevertState::Canceled,
             _ => {}
         }
@@ -318,8 +300,11 @@ impl Listener for HostRun<'_> {
 
     fn on_file_request(&mut self, digest: &str) -> bool {
         let file = self.access.mirrors.package_path(&self.task.host, digest);
-        file.zip(self.file_requests.as_ref())
-            .is_some_and(|(file, queue)| queue.try_send(file.clone()).is_ok())
+        let text = self.access.texts.frame(digest).map(Upload::Frame);
+        let upload = file.cloned().map(Upload::File).or(text);
+        upload
+            .zip(self.file_requests.as_ref())
+            .is_some_and(|(upload, queue)| queue.send(upload).is_ok())
     }
 
     fn on_host_message(&mut self, message: HostMessage) {
@@ -360,10 +345,7 @@ impl<'a> HostRun<'a> {
             match self.run_agent(channel, &program, &requests).await? {
                 AgentOutcome::Damaged(error) if is_uploaded => return Err(error),
                 AgentOutcome::Damaged(error) => {
-                    upload_time += self
-                        .upload_agent(&login, &program, Packing::Gzip)
-                        .await
-                        .map_err(|_| error)?;
+                    upload_time += self.upload_agent(&login, &program).await.map_err(|_| error)?;
                     is_uploaded = true;
                 }
                 AgentOutcome::Finished(result) => {
@@ -381,14 +363,6 @@ impl<'a> HostRun<'a> {
                         upload_time.as_millis(),
                         started.elapsed().saturating_sub(login_time + upload_time).as_millis()
                     );
-                    if let Some(confirmation) = self
-                        .task
-                        .confirmation
-                        .as_ref()
-                        .filter(|_| self.revert == RevertState::Armed)
-                    {
-                        self.confirm(confirmation, &program).await?;
-                    }
                     if self.revert != RevertState::Unprepared {
                         let host = self.task.host.clone();
                         emit(self.events, FleetEvent::HostConfirmed { host });
@@ -398,13 +372,13 @@ impl<'a> HostRun<'a> {
                 AgentOutcome::Missing(_) if is_uploaded => {
                     return Err(HostError::Upload("the agent is missing after the upload".into()));
                 }
-                AgentOutcome::Missing(UploadRequest { arch, packing }) => {
+                AgentOutcome::Missing(arch) => {
                     let suitable = self.options.agents.choose(Some(&arch))?;
                     // `program` is not installed on the host, and the host has reported its architecture. If `program`
                     // is the right agent for that architecture, upload it. Otherwise, switch to `suitable` and try it
                     // without an upload first, because the host may already have it.
                     if has_switched || suitable.digest() == program.digest() {
-                        upload_time += self.upload_agent(&login, &suitable, packing).await?;
+                        upload_time += self.upload_agent(&login, &suitable).await?;
                         is_uploaded = true;
                     }
                     (program, has_switched) = (suitable, true);
@@ -420,6 +394,9 @@ impl<'a> HostRun<'a> {
         suspension: Suspension,
     ) -> Result<(Login<'a>, Vec<u8>), HostError> {
         self.suspensions += 1;
+        if self.revert == RevertState::Armed {
+            self.revert = RevertState::Canceled;
+        }
         let started = Instant::now();
         let reboot = HostReboot {
             task: self.task,
@@ -460,7 +437,7 @@ impl<'a> HostRun<'a> {
         // installed, the run takes only one round trip. Otherwise, the host never reads the requests, so sending them
         // does no harm.
         let (last_request, last_requests) = mpsc::unbounded_channel();
-        let (file_requests, files) = mpsc::channel(1);
+        let (file_requests, files) = mpsc::unbounded_channel();
         self.file_requests = Some(file_requests);
         let (mailbox, messages) = mpsc::unbounded_channel();
         let sending = send_requests(
@@ -489,90 +466,43 @@ impl<'a> HostRun<'a> {
             StartResponse::Agent => {
                 self.sent.messages.fetch_add(requests.len() as u64, Ordering::Relaxed);
                 drop(stderr);
-                if !self.is_confirming {
-                    self.relay.open_mailbox(self.index, mailbox);
-                }
-                let (result, last_test) = self.follow_run_and_test_connections(&mut answers).await?;
+                self.relay.open_mailbox(self.index, mailbox);
+                let result = self.follow_run_and_test_connections(&mut answers).await?;
                 if (self.has_report || self.suspension.is_some()) && last_request.send(Request::Heard).is_ok() {
                     answers.wait_for_exit(EXIT_TIMEOUT).await;
                     // Wait for the task that sends the requests. Use a timeout, because that task blocks if the host
                     // stops reading.
                     let _sent = tokio::time::timeout(EXIT_TIMEOUT, &mut sender.0).await;
                 }
-                // If the controller failed to open a test connection to the host during the run, return without trying
-                // to confirm the run. The host then reverts the unconfirmed changes.
-                last_test.map_err(|why| HostError::Unconfirmed { why })?;
                 Ok(AgentOutcome::Finished(result))
             }
         }
     }
 
     /// Reads the agent's messages until the run ends. Meanwhile, tests a new connection each time the host requests a
-    /// test. Returns the result of the run, and the error of the first failed test, if any.
-    async fn follow_run_and_test_connections(
-        &mut self,
-        answers: &mut AgentReader,
-    ) -> Result<(HostResult, Result<(), String>), HostError> {
+    /// test.
+    async fn follow_run_and_test_connections(&mut self, answers: &mut AgentReader) -> Result<HostResult, HostError> {
         let (index, task, options, access) = (self.index, self.task, self.options, self.access);
         let (relay, request) = (self.relay, self.test_request);
-        let mut last_test = Ok(());
         let tests = async {
             loop {
                 request.notified().await;
-                // A successful connection test confirms the host's changes, but changes made before a failed test must
-                // stay unconfirmed. So after a failure, run no more tests, and answer every later request with the same
-                // error.
-                if last_test.is_ok() {
-                    last_test = Box::pin(test_connection(task, options, access)).await;
-                }
-                relay.send(index, CoordinatorMessage::ConnectionTested(last_test.clone()));
+                let result = match access.login_tests.get(&task.host) {
+                    Some(test) => Box::pin(test.run(&task.host, options)).await,
+                    None => Err("no login is known".to_owned()),
+                };
+                relay.send(index, CoordinatorMessage::ConnectionTested(result));
             }
         };
-        let result = tokio::select! {
-            result = answers.read_until_run_ends(self) => result?,
+        tokio::select! {
+            result = answers.read_until_run_ends(self) => result,
             never = tests => never,
-        };
-        Ok((result, last_test))
-    }
-
-    /// Confirms the run over a new connection. Retries until the time limit for the confirmation expires.
-    async fn confirm(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
-        self.is_confirming = true;
-        // If the user has stopped the run, skip the confirmation, so that the host reverts the changes.
-        if self.options.stop.is_requested() {
-            let why = "the run was stopped".to_owned();
-            return Err(HostError::Unconfirmed { why });
-        }
-        let attempt = async || match self.confirm_once(confirmation, program).await {
-            // `retry_within` retries on every `Err`, so wrap the agent's refusal in `Ok` to end the retries. But keep
-            // retrying if another run has locked the host, because that lock may be released soon.
-            Err(refused @ HostError::Refused(_)) if !refused.is_locked() => Ok(Err(refused)),
-            result => result.map(Ok),
-        };
-        let answer = retry_within(confirmation.within, attempt).await;
-        answer.map_err(|why| HostError::Unconfirmed { why })?
-    }
-
-    async fn confirm_once(&mut self, confirmation: &Confirmation, program: &AgentProgram) -> Result<(), HostError> {
-        let login = self.access.log_in(self.task, self.options, true).await?;
-        let channel = login
-            .run_as_root(&bootstrap::agent_start_script(program.digest()))
-            .await?;
-        match self.run_agent(channel, program, &confirmation.requests).await? {
-            AgentOutcome::Finished(_) => Ok(()),
-            AgentOutcome::Damaged(error) => Err(error),
-            AgentOutcome::Missing(_) => Err(HostError::Upload("the host has deleted the agent".into())),
         }
     }
 
-    async fn upload_agent(
-        &self,
-        login: &Login<'_>,
-        program: &Arc<AgentProgram>,
-        packing: Packing,
-    ) -> Result<Duration, HostError> {
+    async fn upload_agent(&self, login: &Login<'_>, program: &Arc<AgentProgram>) -> Result<Duration, HostError> {
         let started = Instant::now();
-        let bytes = install_agent(login, program, packing, self.options.silence).await?;
+        let bytes = install_agent(login, program, self.options.silence).await?;
         self.sent.program.fetch_add(bytes, Ordering::Relaxed);
         emit(
             self.events,
@@ -585,9 +515,15 @@ impl<'a> HostRun<'a> {
     }
 }
 
+/// Data that an agent has asked for.
+enum Upload {
+    File(PathBuf),
+    Frame(Arc<[u8]>),
+}
+
 enum AgentOutcome {
     Finished(HostResult),
-    Missing(UploadRequest),
+    Missing(Arch),
     /// The stored agent crashed, or is no program. Another upload may repair it.
     Damaged(HostError),
 }
@@ -599,7 +535,7 @@ async fn send_requests(
     mut stdin: Pin<Box<dyn AsyncWrite>>,
     requests: Vec<u8>,
     mut last_requests: mpsc::UnboundedReceiver<Request>,
-    mut files: mpsc::Receiver<PathBuf>,
+    mut files: mpsc::UnboundedReceiver<Upload>,
     mut messages: mpsc::UnboundedReceiver<CoordinatorMessage>,
     stop: Stop,
     sent: Rc<SentBytes>,
@@ -614,9 +550,15 @@ async fn send_requests(
             // This host must learn of the stop first, or it would start that turn.
             biased;
             () = tokio::time::sleep(HEARTBEAT_INTERVAL) => (Request::Heartbeat, false),
-            () = stop.wait_until_stopping(), if !has_stopped => (Request::Stop, false),
-            Some(file) = files.recv() => {
-                send_file(&mut stdin, &file, &stop, &sent.messages).await;
+            () = stop.wait_until_stopping(), if !has_stopped => (Request::Stop { is_interrupt: stop.is_requested() }, false),
+            Some(upload) = files.recv() => {
+                match upload {
+                    Upload::File(file) => send_file(&mut stdin, &file, &stop, &sent.messages).await,
+                    Upload::Frame(frame) => {
+                        sent.messages.fetch_add(frame.len() as u64, Ordering::Relaxed);
+                        send(&mut stdin, &frame).await;
+                    }
+                }
                 continue;
             }
             Some(message) = messages.recv() => {
@@ -630,7 +572,7 @@ async fn send_requests(
                 None => return,
             },
         };
-        has_stopped |= matches!(request, Request::Stop);
+        has_stopped |= matches!(request, Request::Stop { .. });
         let Ok(bytes) = encode_requests(&[request]) else { return };
         send(&mut stdin, &bytes).await;
         if is_last {
@@ -687,9 +629,8 @@ pub(super) fn start_failure_hint(output: &str, code: Option<u32>, program: &Agen
     {
         let path = program.path().display();
         Some(format!(
-            "run this program with `build-agent` to build a static mesos-iac agent: {path} needs a newer C library \
-             than the host has; without a project, run `cargo install --locked --git URL mesos-iac \
-             --bin mesos-iac-agent --no-default-features --features new`"
+            "{path} needs a newer C library than the host has; for a static mesos-iac agent, run `cargo run -- \
+             build-agent` in your project, or in one of `mesos-iac new`"
         ))
     } else {
         None

@@ -1,13 +1,14 @@
 use super::compressed_agents;
 use super::elf::{Elf, ElfError, is_truncated};
-use super::packing::Packing;
 use crate::model::{Arch, Sha256Digest};
+use flate2::Compression;
+use flate2::read::GzEncoder;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead as _, Read as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Once, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 /// Number of bytes to read from the start of an executable to get its headers.
 const HEADER_BYTES: u64 = 64 * 1024;
@@ -23,13 +24,6 @@ pub struct AgentProgram {
     digest: String,
     elf: Elf,
     compressed: OnceLock<Result<Arc<[u8]>, String>>,
-    /// `None` inside if xz is missing or fails.
-    compressed_with_xz: OnceLock<Option<Arc<[u8]>>>,
-    /// Receives the size of the first upload, before it starts.
-    pub(crate) on_first_upload: Option<fn(usize)>,
-    first_upload: Once,
-    /// Is called before a compression for which an upload waits several seconds.
-    pub(crate) on_slow_compression: Option<fn()>,
     /// Directory that keeps compressed agents between runs.
     pub(crate) cache: Option<PathBuf>,
     /// True if the agent is known to be built from the same library sources as this program.
@@ -140,10 +134,6 @@ impl AgentProgram {
             digest: digest.to_string(),
             elf,
             compressed: OnceLock::new(),
-            compressed_with_xz: OnceLock::new(),
-            on_first_upload: None,
-            first_upload: Once::new(),
-            on_slow_compression: None,
             cache: None,
             has_same_sources: false,
         })
@@ -192,55 +182,35 @@ impl AgentProgram {
     pub fn compressed(&self) -> Result<Arc<[u8]>, String> {
         self.compressed
             .get_or_init(|| {
-                self.load_or_compress(Packing::Gzip)
+                self.load_or_compress()
                     .map_err(|error| ProgramError::unreadable(&self.path, &error).to_string())
             })
             .clone()
     }
 
-    /// Returns the executable compressed with xz, if this machine can do that and can keep the result.
-    pub(crate) fn compressed_with_xz(&self) -> Option<Arc<[u8]>> {
-        self.cache.as_ref()?;
-        let compress = || {
-            self.load_or_compress(Packing::Xz)
-                .inspect_err(|error| tracing::debug!(%error, "cannot compress the agent with xz"))
-                .ok()
-        };
-        self.compressed_with_xz.get_or_init(compress).clone()
-    }
-
-    /// Announces that `size` bytes of this executable are about to be uploaded.
-    pub(crate) fn announce_upload(&self, size: usize) {
-        if let Some(announce) = self.on_first_upload {
-            self.first_upload.call_once(|| announce(size));
-        }
-    }
-
-    fn load_or_compress(&self, packing: Packing) -> io::Result<Arc<[u8]>> {
+    fn load_or_compress(&self) -> io::Result<Arc<[u8]>> {
         let Some(directory) = &self.cache else {
-            return self.compress(packing);
+            return self.compress();
         };
-        let name = [&self.digest, packing.extension()].concat();
-        if let Some(compressed) = compressed_agents::load(directory, &name) {
+        if let Some(compressed) = compressed_agents::load(directory, &self.digest) {
             return Ok(compressed);
         }
-        let compressed = self.compress(packing)?;
+        let compressed = self.compress()?;
         // Without a stored copy, the next upload only takes longer.
-        compressed_agents::store(directory, &name, &compressed).ok();
+        compressed_agents::store(directory, &self.digest, &compressed).ok();
         Ok(compressed)
     }
 
-    fn compress(&self, packing: Packing) -> io::Result<Arc<[u8]>> {
-        let compress = |bytes| {
-            packing
-                .compress(bytes, &self.elf.arch, self.on_slow_compression)
-                .map(Arc::from)
+    fn compress(&self) -> io::Result<Arc<[u8]>> {
+        let compress = |bytes: &[u8]| {
+            let mut compressed = Vec::new();
+            GzEncoder::new(bytes, Compression::default()).read_to_end(&mut compressed)?;
+            Ok(compressed.into())
         };
         let Some(file) = &self.rest else {
             return compress(&self.bytes);
         };
         let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
-        // Another thread may read the file for the other form, so leave its position alone.
         file.read_exact_at(&mut bytes, 0)?;
         match Sha256Digest::of(&bytes).to_string() == self.digest {
             true => compress(&bytes),

@@ -125,8 +125,16 @@ impl<'r> Reader<'r> {
 
     fn read(&mut self, source: &SecretSource) -> Result<SecretText, String> {
         let mut value = match self.fetch(source)? {
-            Stored::Unmarked(value) if is_text(&value) => strip_trailing_newline(value),
-            Stored::Unmarked(value) | Stored::Exact(value) => value,
+            Stored::Unmarked(value) => {
+                // A value that is no text, such as a random key, keeps all its bytes.
+                let decoded = crate::text::decode_text(&value).map(String::into_bytes).ok();
+                match decoded.filter(|text| is_text(text) && (text.is_ascii() || str::from_utf8(&value).is_ok())) {
+                    Some(text) => strip_trailing_newline(text),
+                    None if is_text(&value) => strip_trailing_newline(value),
+                    None => value,
+                }
+            }
+            Stored::Exact(value) => value,
         };
         if value.is_empty() {
             return Err("the value is empty".into());

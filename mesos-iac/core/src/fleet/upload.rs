@@ -4,7 +4,6 @@
 use super::access::Login;
 use super::bootstrap::{UPLOAD_DONE_MARKER, UPLOAD_PROGRESS_MARKER, agent_upload_script};
 use super::error::HostError;
-use super::packing::Packing;
 use super::program::AgentProgram;
 use crate::transport::Channel;
 use crate::words::HumanDuration;
@@ -17,43 +16,20 @@ use tokio::time::{Instant, timeout, timeout_at};
 /// Maximum number of bytes to keep per stream (standard output and standard error).
 const MAX_OUTPUT: usize = 4096;
 
-/// Uploads an agent, in the form `preferred` if that works. Returns the number of bytes sent.
+/// Uploads an agent. Returns the number of bytes sent.
 pub(super) async fn install_agent(
     login: &Login<'_>,
     program: &Arc<AgentProgram>,
-    preferred: Packing,
     silence: Duration,
 ) -> Result<u64, HostError> {
-    let send = async |packing, compressed: &[u8]| {
-        program.announce_upload(compressed.len());
-        let unique = format!("{}-{:x}", std::process::id(), unique_number());
-        let script = agent_upload_script(program.digest(), packing, &unique);
-        upload(login.run_as_root(&script).await?, compressed, silence).await
-    };
-    let mut sent = 0;
-    if preferred == Packing::Xz
-        && let Some(compressed) = in_background(program, AgentProgram::compressed_with_xz).await?
-    {
-        sent = compressed.len() as u64;
-        match send(Packing::Xz, &compressed).await {
-            // The host's xz may lack the filter or the memory, as that of BusyBox can.
-            Err(HostError::Upload(reason)) => tracing::debug!(reason, "repeating the upload with gzip"),
-            result => return result.map(|()| sent),
-        }
-    }
-    let compressed = in_background(program, AgentProgram::compressed).await?;
-    let compressed = compressed.map_err(HostError::Upload)?;
-    send(Packing::Gzip, &compressed).await?;
-    Ok(sent + compressed.len() as u64)
-}
-
-async fn in_background<T: Send + 'static>(
-    program: &Arc<AgentProgram>,
-    work: fn(&AgentProgram) -> T,
-) -> Result<T, HostError> {
+    let unique = format!("{}-{:x}", std::process::id(), unique_number());
+    let script = agent_upload_script(program.digest(), &unique);
     let program = Arc::clone(program);
-    let result = tokio::task::spawn_blocking(move || work(&program)).await;
-    result.map_err(|error| HostError::Panicked(error.to_string()))
+    let compressed = tokio::task::spawn_blocking(move || program.compressed()).await;
+    let compressed = compressed.map_err(|error| HostError::Panicked(error.to_string()))?;
+    let compressed = compressed.map_err(HostError::Upload)?;
+    upload(login.run_as_root(&script).await?, &compressed, silence).await?;
+    Ok(compressed.len() as u64)
 }
 
 /// Returns a number that is unique among all uploads of this process.

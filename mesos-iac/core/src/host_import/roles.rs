@@ -232,7 +232,7 @@ pub(super) fn write_body(statements: &BTreeSet<&Statement>, marks_files: bool) -
     sections.into_values().collect::<Vec<_>>().join("\n")
 }
 
-/// Writes a safeguard for each service that a role restarts, so that a mistake in a file leaves the service running.
+/// Writes a safeguard for each restarted service that can test its files, so that a mistake does not stop it.
 pub(super) fn write_safeguards(role: &DraftedRole<'_>) -> String {
     let links = role.statements.iter().flat_map(|statement| &statement.services);
     let units = links
@@ -246,11 +246,12 @@ pub(super) fn write_safeguards(role: &DraftedRole<'_>) -> String {
             .next()
             .unwrap_or(unit)
             .trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
-        let test = TESTS.iter().find(|(daemon, _)| stem == *daemon);
-        let test = test.map_or("", |(_, call)| call);
-        format!("cx.add(safeguard({name:?}){test}.restores_files().before(resource::<Service>({unit:?})));\n")
+        let (_, test) = TESTS.iter().find(|(daemon, _)| stem == *daemon)?;
+        Some(format!(
+            "cx.add(safeguard({name:?}){test}.tests_files().before(resource::<Service>({unit:?})));\n"
+        ))
     };
-    units.collect::<BTreeSet<_>>().into_iter().map(write).collect()
+    units.collect::<BTreeSet<_>>().into_iter().filter_map(write).collect()
 }
 
 fn write_links(links: &BTreeMap<Link, Vec<String>>) -> String {

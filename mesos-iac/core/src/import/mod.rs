@@ -7,7 +7,6 @@
 pub mod ansible;
 mod convert;
 mod data;
-mod encoding;
 pub(crate) mod json;
 mod mapping;
 mod secret_sources;
@@ -15,10 +14,10 @@ mod source;
 pub mod stacki;
 
 #[doc(hidden)]
+pub use crate::text::decode_text;
+#[doc(hidden)]
 pub use convert::without_zero_fraction;
 pub use data::{Data, Item, Variable};
-#[doc(hidden)]
-pub use encoding::decode_text;
 pub use mapping::Mapping;
 #[doc(hidden)]
 pub use source::imported_host_name;

@@ -36,8 +36,6 @@ pub(super) struct Source {
     name: String,
     pub(super) origin: Origin,
     pub(super) text: String,
-    /// A warning if the encoding is a guess.
-    pub(super) warning: Option<Problem>,
 }
 
 impl Source {
@@ -55,7 +53,6 @@ impl Source {
                 name: name.to_owned(),
                 text,
                 origin: Origin::Text,
-                warning: None,
             }),
         }
     }
@@ -69,16 +66,8 @@ impl Source {
         if bytes.len() > MAX_BYTES {
             return Err(too_large_error(&name));
         }
-        let (text, guessed) = super::decode_text(&bytes);
-        let warning = guessed.map(|line| {
-            error_at(
-                &location(&name, line),
-                "the file is not UTF-8, so it is read as Windows-1252",
-            )
-            .hint("save the file as UTF-8")
-        });
+        let text = super::decode_text(&bytes).map_err(|error| read_error(path, &error))?;
         Ok(Self {
-            warning,
             origin: Origin::File,
             ..Self::new(&name, &text)?
         })
@@ -109,8 +98,11 @@ pub(super) fn error_at(at: &Location, message: impl Into<String>) -> Problem {
 }
 
 pub(super) fn read_error(path: &Path, error: &io::Error) -> Problem {
-    Problem::new(Code::InvalidValue, format!("cannot read {}: {error}", path.display()))
-        .hint("check the path; a relative path starts at the current directory")
+    let problem = Problem::new(Code::InvalidValue, format!("cannot read {}: {error}", path.display()));
+    match error.kind() {
+        io::ErrorKind::InvalidData => problem,
+        _ => problem.hint("check the path; a relative path starts at the current directory"),
+    }
 }
 
 fn too_large_error(name: &str) -> Problem {

@@ -399,26 +399,15 @@ impl Request {
             Some(path) => format!("{method} http://{destination}/{path} HTTP/1.1\r\nConnection: close"),
             None => format!("{method} {destination} HTTP/1.1"),
         };
-        let login = upstream
-            .login
-            .map(|text| format!("Proxy-Authorization: Basic {}\r\n", BASE64.encode(percent_decode(text))));
+        let login = upstream.login.map(|text| {
+            format!(
+                "Proxy-Authorization: Basic {}\r\n",
+                BASE64.encode(Vec::from_iter(percent_encoding::percent_decode_str(text)))
+            )
+        });
         server.write_all(format!("{start}\r\n{headers}{}\r\n", login.unwrap_or_default()).as_bytes())?;
         Ok(server)
     }
-}
-
-fn percent_decode(text: &str) -> Vec<u8> {
-    let mut parts = text.split('%');
-    let mut bytes = Vec::from(parts.next().unwrap_or_default());
-    for part in parts {
-        let escape = part
-            .split_at_checked(2)
-            .and_then(|(digits, rest)| Some((u8::from_str_radix(digits, 16).ok()?, rest)));
-        let (byte, rest) = escape.unwrap_or((b'%', part));
-        bytes.push(byte);
-        bytes.extend(rest.bytes());
-    }
-    bytes
 }
 
 fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {

@@ -77,13 +77,13 @@ inventory::collect!(Rule);
 #[macro_export]
 macro_rules! lint_rule {
     ([$($lint:expr),+ $(,)?]) => {
-        $crate::__private::inventory::submit! {
-            $crate::lint::Rule { lints: &[$($lint),+], look: |_| {} }
+        $crate::__private::omit_from_agent! {
+            $crate::__private::inventory::submit! { $crate::lint::Rule { lints: &[$($lint),+], look: |_| {} } }
         }
     };
     ($look:path => [$($lint:expr),+ $(,)?]) => {
-        $crate::__private::inventory::submit! {
-            $crate::lint::Rule { lints: &[$($lint),+], look: $look }
+        $crate::__private::omit_from_agent! {
+            $crate::__private::inventory::submit! { $crate::lint::Rule { lints: &[$($lint),+], look: $look } }
         }
     };
 }

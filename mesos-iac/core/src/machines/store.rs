@@ -240,18 +240,17 @@ fn read_records(directory: &Path) -> Result<BTreeMap<HostName, Record>> {
     let Some(text) = read_if_exists(&path)? else {
         return Ok(BTreeMap::new());
     };
-    let text = text.trim_start_matches('\u{feff}');
     let invalid = |reason: String, hint| MachineError::invalid(format!("invalid {}: {reason}", path.display()), hint);
     let damaged = |reason: String| invalid(reason, "restore the file: it contains the host keys of the machines");
     let RecordsFile::<serde::de::IgnoredAny> { format, .. } =
-        serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
+        serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
     if format != FORMAT_VERSION {
         return Err(invalid(
             format!("unknown format {format}, expected {FORMAT_VERSION}"),
             "update mesos-iac",
         ));
     }
-    let file: RecordsFile<Vec<Record>> = serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
+    let file: RecordsFile<Vec<Record>> = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
     let mut addresses = file.machines.iter().filter_map(|record| record.addresses.as_ref());
     addresses.try_for_each(check_addresses).map_err(damaged)?;
     Ok(file
@@ -308,7 +307,7 @@ pub(crate) fn with_launched_machines(mut cluster: Cluster, parent: &Path) -> Res
 
 /// Returns the content of a file, or `None` if it does not exist.
 pub(super) fn read_if_exists(path: &Path) -> Result<Option<String>> {
-    match fs::read_to_string(path) {
+    match crate::text::read_text(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         result => result.map(Some).map_err(file_error("read", path)),
     }

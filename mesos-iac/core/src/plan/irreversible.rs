@@ -3,12 +3,10 @@ use crate::model::{Catalog, Diff, Effect, Entry, RefreshAction, Step};
 use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
-pub(crate) const CANNOT_REVERT: &str = "`--confirm` cannot revert these changes";
-pub(crate) const CHANGES_STAY: &str = "these changes stay even if the host reverts the run";
-pub(crate) const COMMANDS_RERUN: &str = "if the host reverts the run, it runs these commands again";
+const CANNOT_REVERT: &str = "a revert would keep these changes";
 
-/// Returns the resources whose planned changes cannot be reverted, such as packages, users and commands. With
-/// `--confirm`, an unconfirmed run is reverted, but these changes remain. Each resource is listed once, in the order of
+/// Returns the resources whose planned changes cannot be reverted, such as packages, users and commands. They
+/// remain if the run is reverted. Each resource is listed once, in the order of
 /// the plan.
 #[must_use]
 pub fn lasting<'p>(catalog: &Catalog, plan: &'p Plan) -> Vec<&'p ResourceId> {

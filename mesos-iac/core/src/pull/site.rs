@@ -271,8 +271,8 @@ impl Site {
 
 /// Returns a text without its byte order mark, or `None` if the file is missing.
 fn read_text(path: &Path) -> Result<Option<String>, SiteError> {
-    match std::fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text.trim_start_matches('\u{feff}').to_owned())),
+    match crate::text::read_text(path) {
+        Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(file_error("read", path, &error)),
     }

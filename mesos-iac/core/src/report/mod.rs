@@ -14,7 +14,6 @@ mod live;
 mod markdown;
 mod merge_lines;
 mod metrics;
-mod notes;
 mod overview;
 mod page;
 mod paint;

@@ -106,6 +106,10 @@ impl HostMessage {
                 ..
             } => ("corrupt state", text.clone(), None),
             FleetEvent::Host {
+                event: Event::RunReverted { reason, .. },
+                ..
+            } => ("reverted", reason.clone(), None),
+            FleetEvent::Host {
                 event: Event::Noted(text),
                 ..
             } => ("note", text.clone(), None),

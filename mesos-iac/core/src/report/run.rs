@@ -1,6 +1,5 @@
 use super::live::{LiveLines, print_above_live_lines};
 use super::merge_lines::{Line, LineMerger};
-use super::notes::shorten_note;
 use super::paint::Paint;
 use super::plan::{write_inspected_plans, write_reasons};
 use super::results::{HostMessage, list_messages};
@@ -372,9 +371,22 @@ impl<W: Write> RunReporter<W> {
                     OrphanOutcome::Failed(reason) => self.print_failure(host, &id.to_string(), reason),
                 }
             }
-            Event::Noted(text) => {
-                let short = shorten_note(text).filter(|_| !self.verbose && self.command == "apply");
-                self.queue_line(host, &paint.cyan("note    "), &visible(short.as_ref().unwrap_or(text)))
+            Event::Noted(text) => self.queue_line(host, &paint.cyan("note    "), &visible(text)),
+            Event::RunReverted {
+                reason,
+                actions,
+                is_whole,
+            } => {
+                let result = if *is_whole {
+                    "the run is reverted"
+                } else {
+                    "the run is reverted in part"
+                };
+                self.print_host_line(host, &paint.red("FAILED  "), &format!("{}; {result}", visible(reason)))?;
+                actions
+                    .iter()
+                    .flat_map(|action| action.lines())
+                    .try_for_each(|line| self.print_host_line(host, &paint.yellow("revert  "), &visible(line)))
             }
             Event::Damaged(damage) => {
                 let text = format!("stored state is corrupt, a copy was saved: {}", visible(damage));
@@ -397,16 +409,15 @@ impl<W: Write> RunReporter<W> {
             }
             Event::TurnConfirmed { is_complete } => {
                 let text = match is_complete {
-                    true => "reconnected after the turn; the changes so far are kept",
-                    false => "reconnected after the turn; changes that await a restart or reload stay unconfirmed",
+                    true => "a new login works after the turn; the changes so far are kept",
+                    false => {
+                        "a new login works after the turn; changes that await a restart or reload stay unconfirmed"
+                    }
                 };
                 self.queue_line(host, &paint.green("confirm "), text)
             }
             Event::Armed(within) => {
-                let text = format!(
-                    "the host reverts the changes unless this program reconnects within {within} \
-                     after the run"
-                );
+                let text = format!("the host reverts the changes unless a new login works within {within}");
                 self.queue_line(host, &paint.cyan("armed   "), &text)
             }
             Event::Working(phase) => {
@@ -549,7 +560,7 @@ impl<W: Write> Reporter for RunReporter<W> {
             FleetEvent::HostConfirmed { host } => self.queue_line(
                 host,
                 &paint.green("confirm "),
-                "reconnected successfully; changes are kept",
+                "a new login works; the changes are kept",
             ),
             FleetEvent::HostAlive { host } => self.report_progress(host),
             FleetEvent::Host { host, event } => {

@@ -57,8 +57,7 @@ fn set_key(file: &EncryptedFile<'_>, key: &str, value: &str, replaces: bool) -> 
     if keys.len() > 32 || keys.iter().any(String::is_empty) {
         return Err("invalid key: expected at most 32 names with dots between them, or each after a slash".into());
     }
-    let old = String::from_utf8_lossy(&file.text);
-    let old = old.trim_start_matches('\u{feff}');
+    let old = &*crate::text::decode_text(&file.text).map_err(|error| error.to_string())?;
     let is_json = file.format() == sops::Format::Json || serde_json::from_str::<serde_json::Value>(old).is_ok();
     let format = if is_json {
         DocumentFormat::Json

@@ -6,10 +6,13 @@ use super::{Result, Variables, cached};
 use crate::import::ansible::document::{Document, Leaf};
 use crate::kinds::split_key;
 use crate::model::curl_words;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
 use std::process::Command;
 use std::time::Duration;
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.');
 
 /// Number of repetitions after a temporary error, as in the client libraries of Vault.
 const RETRIES: u8 = 2;
@@ -160,15 +163,7 @@ impl Client {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"/-_.".contains(&byte) {
-            true => char::from(byte).to_string(),
-            false => format!("%{byte:02X}"),
-        };
-        let url = format!(
-            "{}/v1/{}",
-            self.settings.url,
-            path.bytes().map(encode).collect::<String>()
-        );
+        let url = format!("{}/v1/{}", self.settings.url, utf8_percent_encode(path, ESCAPED));
         let words = curl_words(&url, &["--disable", "--config", "-"]);
         let mut config = self.settings.config.clone();
         config.set("max-time", "30");

@@ -10,16 +10,13 @@ pub enum StateError {
     /// The host is locked by another run.
     #[error("cannot lock the host: another run is in progress{}", .0.as_ref().map(|holder| format!(": {holder}")).unwrap_or_default())]
     Locked(Option<Holder>),
-    /// An earlier run awaits confirmation.
-    #[error("cannot lock the host: a run by {} is still waiting for confirmation", visible(.0))]
+    /// The guard is about to revert an earlier run.
+    #[error("cannot lock the host: an interrupted run by {} is being reverted", visible(.0))]
     Unconfirmed(String),
     /// An earlier run was never confirmed and must be reverted first. The saved plan cannot be applied, because it
     /// doesn't include that revert.
     #[error("cannot apply the plan: an unconfirmed run by {} must be reverted first", visible(.0))]
     UndoDue(String),
-    /// The run cannot be confirmed, because it no longer awaits confirmation.
-    #[error("cannot confirm the run: it was already reverted")]
-    NotWaiting,
     /// The state belongs to another cluster, host or machine.
     #[error("cannot use the state stored on the host: {0}")]
     Foreign(Mismatch),
@@ -53,6 +50,18 @@ pub enum StateError {
         file: String,
         /// Error message of the operating system.
         why: String,
+    },
+    /// The checkout is older than the commit of the host's last run.
+    #[error(
+        "cannot apply commit {}: the last run on the host had the newer commit {}",
+        visible(own),
+        visible(last)
+    )]
+    OlderCheckout {
+        /// Commit of the checkout.
+        own: String,
+        /// Commit of the last run.
+        last: String,
     },
     /// The host pulls, and is paused or frozen. The text has the author and the reason.
     #[error("cannot change the host: it is {}", visible(.0))]
@@ -100,8 +109,7 @@ impl StateError {
     pub fn hint(&self) -> &'static str {
         match self {
             Self::UndoDue(_) => "run `apply` without a plan file: it reverts that run, then applies the definition",
-            Self::Unconfirmed(_) => "wait until that run is confirmed or reverted, and try again",
-            Self::NotWaiting => "allow more time with `--confirm TIME`; `plan` shows which changes remain",
+            Self::Unconfirmed(_) => "wait until that run is reverted, and try again",
             Self::Locked(_) => "wait until that run has finished, and try again",
             Self::Foreign(Mismatch::Cluster { .. }) => {
                 "if the host now belongs to this cluster, run `apply --adopt` once; resources of the other \
@@ -120,6 +128,7 @@ impl StateError {
                 "move the file to another directory and try again; only the content of this \
                  file is lost"
             }
+            Self::OlderCheckout { .. } => "update the checkout, or add `--undo` to go back to the older commit",
             Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
             Self::Io { .. } => "check the disk of the host, and try again",
         }

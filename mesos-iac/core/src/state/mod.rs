@@ -5,9 +5,10 @@
 //! *before* the change that they describe. At the end of a run, the journal is merged into the ledger, which is
 //! replaced atomically.
 
+mod checkout;
 pub(crate) mod disk;
+mod earlier_undo;
 mod error;
-mod fallbacks;
 pub(crate) mod history;
 mod journal;
 mod key;
@@ -21,20 +22,21 @@ mod relations;
 mod reports;
 mod secret_digests;
 mod store;
-mod turn_log;
 mod turns;
 mod undo;
+mod undo_step;
 
+pub use checkout::Checkout;
 pub use error::{Mismatch, StateError};
-pub(crate) use fallbacks::Fallback;
 pub(crate) use key::HostDigestKey;
 pub use lock::{Hold, Holder};
 pub(crate) use masked_files::MaskedFiles;
 pub use owner::{HostIdentity, Takeover};
 pub use reports::{KeptReport, Reports};
 pub(crate) use secret_digests::DigestFile;
-pub(crate) use store::take_back_and_record;
-pub use store::{STATE_DIRECTORY, Store, take_back};
-pub(crate) use turn_log::{TurnAction, TurnRecord};
+pub use store::{STATE_DIRECTORY, Store};
+pub(crate) use store::{read_current_ledger, take_back};
 pub(crate) use turns::UnfinishedRoles;
-pub use undo::{Armed, PathBefore, UndoLog, UndoStep, Waiting};
+pub use undo::{Armed, UndoLog, Waiting};
+pub(crate) use undo::{UndoAction, UndoRecord};
+pub use undo_step::{PathBefore, UndoStep};

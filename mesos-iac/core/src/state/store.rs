@@ -7,7 +7,6 @@ use super::ledger::{LedgerFile, read_ledger};
 use super::lock::{LOCK_FILE, Lock};
 use super::owner::{self, HostIdentity, StoredStateAction, Takeover};
 use super::pushes::{PushLog, PushRecord};
-use super::turn_log::TurnLog;
 use super::turns::UnfinishedRoles;
 use super::undo::{Armed, UndoLog};
 use crate::collect::CollectTree as _;
@@ -43,7 +42,7 @@ pub struct Store {
     run_log: Option<Arc<RunLog>>,
     /// Set if this run is a push to a host that pulls.
     push: Option<(PushLog, RunOrigin)>,
-    pub(crate) turn_log: TurnLog,
+    pub(crate) undo: UndoLog,
 }
 
 #[derive(Debug)]
@@ -69,7 +68,7 @@ impl Store {
             relations: OnceLock::new(),
             run_log: None,
             push: None,
-            turn_log: TurnLog::default(),
+            undo: UndoLog::default(),
         }
     }
 
@@ -141,7 +140,7 @@ impl Store {
             relations: OnceLock::new(),
             run_log: None,
             push: None,
-            turn_log: TurnLog::of(directory),
+            undo,
         };
         if decision == StoredStateAction::Discard {
             store.ledger = Ledger {
@@ -257,12 +256,6 @@ impl Store {
         self.unconfirmed.as_ref()
     }
 
-    /// Returns the log for reverting a run, or `None` for a host in memory.
-    #[must_use]
-    pub fn undo_log(&self) -> Option<UndoLog> {
-        self.disk.as_ref().map(|disk| UndoLog::of(&disk.directory))
-    }
-
     /// Returns a pair: the IDs of interrupted runs that may have left processes behind, and the ID of this run. Returns
     /// `None` for a host in memory.
     #[must_use]
@@ -317,28 +310,12 @@ impl Store {
         }
     }
 
-    /// Resets the list of managed resources to the one in `before`, the ledger from the start of a run that is being
-    /// reverted. Pending refreshes are kept.
-    ///
-    /// # Errors
-    /// The ledger can't be written.
-    pub fn take_back(&mut self, before: Ledger) -> Result<(), StateError> {
-        self.ledger.owned = before.owned;
-        self.ledger.catalog = before.catalog;
-        self.merge_journal()
-    }
-
     /// Resets some entries in the list of managed resources. `None` removes the entry.
     pub(crate) fn restore_managed(
         &mut self,
         entries: BTreeMap<ResourceId, Option<OwnedResource>>,
     ) -> Result<(), StateError> {
-        for (id, entry) in entries {
-            match entry {
-                Some(entry) => self.ledger.owned.insert(id, entry),
-                None => self.ledger.owned.remove(&id),
-            };
-        }
+        reset_entries(&mut self.ledger, entries);
         self.merge_journal()
     }
 
@@ -383,19 +360,24 @@ fn restrict_access(directory: &Path) -> Result<(), StateError> {
     restrict().map_err(|error| io_error("restrict access to", directory, &error))
 }
 
-/// Restores the list of managed resources like [`Store::take_back`], but outside a run. The caller must hold the host's
-/// lock.
-///
-/// # Errors
-/// The state can't be read or written.
-pub fn take_back(directory: &Path, before: Ledger) -> Result<(), StateError> {
-    take_back_and_record(directory, before, &[])
+fn reset_entries(ledger: &mut Ledger, entries: BTreeMap<ResourceId, Option<OwnedResource>>) {
+    for (id, entry) in entries {
+        match entry {
+            Some(entry) => ledger.owned.insert(id, entry),
+            None => ledger.owned.remove(&id),
+        };
+    }
 }
 
-/// Like [`take_back`], but also adds `records` to the ledger.
-pub(crate) fn take_back_and_record(
+/// Returns the ledger with the records of the journal, without checking the owner of the state.
+pub(crate) fn read_current_ledger(directory: &Path) -> Result<Ledger, StateError> {
+    Ok(LoadedState::read(directory)?.ledger)
+}
+
+/// Like [`Store::restore_managed`], but outside a run, and also adds `records`. The caller must hold the host's lock.
+pub(crate) fn take_back(
     directory: &Path,
-    before: Ledger,
+    entries: BTreeMap<ResourceId, Option<OwnedResource>>,
     records: &[LedgerRecord],
 ) -> Result<(), StateError> {
     let LoadedState {
@@ -404,8 +386,7 @@ pub(crate) fn take_back_and_record(
         mut journal,
     } = LoadedState::read(directory)?;
     back_up_damaged_files(directory, &written, &ledger)?;
-    ledger.owned = before.owned;
-    ledger.catalog = before.catalog;
+    reset_entries(&mut ledger, entries);
     records.iter().for_each(|record| ledger.apply_record(record));
     ledger.generation = written.generation + 1;
     write_ledger(directory, &ledger)?;

@@ -140,9 +140,10 @@ impl FakeCluster {
         self
     }
 
-    /// Reverts the failed turns of the next run, like `--revert-failed`.
-    pub const fn revert_failed(&mut self) -> &mut Self {
-        self.settings.turns.reverts_failed_turns = true;
+    /// Leaves the failed turns and the rejected files of the next run as they are, like `--keep-failed`.
+    pub const fn keep_failed(&mut self) -> &mut Self {
+        self.settings.turns.keeps_failed = true;
+        self.options.keeps_failed = true;
         self
     }
 

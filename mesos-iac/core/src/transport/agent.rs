@@ -2,9 +2,7 @@
 //!
 //! All hosts share one thread, and libssh2 blocks that thread while it waits for the SSH agent. An unresponsive agent
 //! would therefore stop the work on all hosts. Such agents are common: for example, the connection of a forwarded agent
-//! can hang. This module sends a test request first, and the agent is used only if it answers in time. The test does
-//! not help if the agent asks its user to confirm each signature: all hosts then wait for the user. Use
-//! [`Method::OpenSsh`](super::Method::OpenSsh) with such an agent.
+//! can hang. This module sends a test request first, and the agent is used only if it answers in time.
 
 use std::io;
 use std::path::Path;

@@ -6,7 +6,9 @@
 //! remaining keys. If a key has a certificate, the certificate is tried first, because a server that accepts
 //! certificates often accepts nothing else.
 
+use std::cell::Cell;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use async_ssh2_lite::AsyncSession;
 use ssh2::{Agent, PublicKey};
@@ -18,6 +20,18 @@ use super::host_key::HostKey;
 use super::identity::{self, Identity, certificate_path};
 use super::target::{LoginKeys, SshOptions, Target};
 use super::wire::{Wire, WireHandle};
+
+/// Time for which the SSH agent may block the thread of all hosts. An agent that asks its user takes longer.
+const MAX_SIGNING_TIME: Duration = Duration::from_secs(1);
+
+thread_local! {
+    static IS_AGENT_SLOW: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Returns whether the SSH agent has blocked this thread. Further logins then belong to `ssh`, which blocks no other.
+pub(super) fn is_agent_slow() -> bool {
+    IS_AGENT_SLOW.get()
+}
 
 /// Logs in with the first key that the server accepts.
 ///
@@ -149,7 +163,16 @@ impl Authenticator<'_> {
     }
 
     async fn try_agent_key(&mut self, agent: &Agent, key: &PublicKey) -> bool {
-        let outcome = self.wire.retry_while_blocked(|| agent.userauth(self.user, key)).await;
+        if is_agent_slow() {
+            return false;
+        }
+        let sign_in = || {
+            let started = Instant::now();
+            let result = agent.userauth(self.user, key);
+            IS_AGENT_SLOW.set(is_agent_slow() || started.elapsed() > MAX_SIGNING_TIME);
+            result
+        };
+        let outcome = self.wire.retry_while_blocked(sign_in).await;
         let description = HostKey::from_blob(key.blob()).map_or_else(String::new, |key| format!(" {key}"));
         let with = format!("SSH agent key{description} {:?}", printable(key.comment()));
         self.check_outcome(with, outcome.map_err(|error| error.message().to_owned()))

@@ -282,9 +282,7 @@ impl TransportError {
                  PerSourcePenalties and MaxStartups of the server"
                     .to_owned()
             }
-            Self::Handshake { .. } => "check that the port belongs to an SSH server, or try `--transport openssh`, \
-                 which supports more algorithms"
-                .to_owned(),
+            Self::Handshake { .. } => "check that the port belongs to an SSH server".to_owned(),
             Self::HostKey(error) => error.hint(),
             Self::KnownHosts(KnownHostsError::Line { place, .. }) => format!("correct or delete the line {place}"),
             Self::KnownHosts(KnownHostsError::Unreadable { file, .. } | KnownHostsError::Unwritable { file, .. }) => {
@@ -327,9 +325,7 @@ impl HostKeyError {
             }
             Self::Unknown {
                 authority: Some(place), ..
-            } => format!(
-                "use `--transport openssh`, which verifies the host certificates trusted by {place}, or run `trust {host}`"
-            ),
+            } => format!("give the host a certificate of the authority at {place}, or run `trust {host}`"),
             Self::Changed { place, .. } => format!(
                 "find out why the host key changed: someone may be intercepting the connection. If the host was \
                  reinstalled, delete {} and run `trust {host}`",
@@ -374,9 +370,7 @@ fn authentication_hint(user: &str, tried: &[Attempt]) -> String {
     } else if tried.iter().all(|attempt| attempt.with.starts_with(SSH_AGENT_PREFIX)) {
         "load a key into a running SSH agent with `ssh-add`, or choose a private key with `--identity`".to_owned()
     } else {
-        format!(
-            "add your public key to ~/.ssh/authorized_keys of {user} on the host; if `ssh` logs in, use `--transport openssh`"
-        )
+        format!("add your public key to ~/.ssh/authorized_keys of {user} on the host")
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! A [`Session`] runs commands on one host. A [`Channel`] holds the input, outputs and exit status of one command. A
 //! session uses either libssh2 inside this process ([`Method::Libssh2`]) or the user's `ssh` program
-//! ([`Method::OpenSsh`]). For libssh2, [`SshConfig`] reads `ssh_config` and returns the [`Route`] to a host, with its
-//! jump hosts.
+//! ([`Method::OpenSsh`]). [`SshConfig`] asks `ssh -G` for the [`Route`] to a host, with its jump hosts. If libssh2
+//! cannot log in, [`Route::log_in`] hands over to `ssh`.
 //!
 //! **Threading.** All libssh2 sessions run on one thread. OpenSSL initializes itself on first use, and a statically
 //! linked program can crash if several threads trigger that at once. A single thread avoids this and is not slower.
@@ -15,7 +15,7 @@
 //! command is built from [`scan_host_key`] and [`append`].
 //!
 //! **Inputs and errors.** This module reads neither environment variables nor the home directory: [`SshOptions`] and
-//! [`LocalUser`] supply all settings. If an error quotes the output of a host, control characters in this output are
+//! [`SshConfig`] supply all settings. If an error quotes the output of a host, control characters in this output are
 //! escaped.
 
 mod agent;
@@ -24,6 +24,7 @@ mod certificate;
 mod channel;
 mod config;
 mod error;
+mod handover;
 mod host_key;
 mod identification;
 mod identity;
@@ -47,7 +48,7 @@ mod wire;
 
 pub use crate::model::{Fingerprint, FingerprintError};
 pub use channel::{Captured, Channel, Exit, ExitStatus};
-pub use config::{LocalUser, SshConfig, SshConfigError};
+pub use config::SshConfig;
 pub use error::{Attempt, HostKeyError, Stage, TransportError};
 pub use host_key::HostKey;
 pub use known_hosts::{HostRecords, KnownHosts, KnownHostsError, Place, Record};

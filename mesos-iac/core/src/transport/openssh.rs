@@ -1,11 +1,13 @@
 //! Runs commands through the user's OpenSSH client, with one `ssh` process per command.
 
+use std::cell::Cell;
 use std::ffi::OsString;
+use std::sync::{Arc, Mutex};
 
 use tokio::process::Command;
 
 use super::channel::{Channel, ExitStatus};
-use super::error::TransportError;
+use super::error::{HostKeyError, TransportError};
 use super::known_hosts::HostRecords;
 use super::openssh_arguments::build_ssh_arguments;
 use super::openssh_failure::parse_transport_error;
@@ -20,6 +22,8 @@ pub struct OpenSshSession {
     target: Target,
     options: SshOptions,
     arguments: Vec<OsString>,
+    /// The error of the built-in client, which says more than that of `ssh` about the same failure.
+    earlier_error: Cell<Option<TransportError>>,
 }
 
 impl OpenSshSession {
@@ -49,7 +53,13 @@ impl OpenSshSession {
             arguments: build_ssh_arguments(target, options, keys, &records)?,
             target: target.clone(),
             options: options.clone(),
+            earlier_error: Cell::default(),
         })
+    }
+
+    pub(super) fn after_failure(self, error: TransportError) -> Self {
+        self.earlier_error.set(Some(error));
+        self
     }
 
     /// Starts `ssh` to run a command on the host. Connection errors are returned later, by
@@ -66,17 +76,31 @@ impl OpenSshSession {
             process.env("SSH_AUTH_SOCK", socket);
         }
         let (target, options) = (self.target.clone(), self.options.clone());
-        let interpret = move |ended| interpret_exit_status(&ended, &target, &options);
-        super::process::start(&mut process, &self.target.host, interpret).map_err(|error| TransportError::OpenSsh {
-            host: self.target.host.clone(),
-            program: self.options.openssh_program.clone(),
-            why: error.to_string(),
+        let earlier = Arc::new(Mutex::new(self.earlier_error.take()));
+        let take = |error: &Mutex<Option<TransportError>>| error.lock().ok()?.take();
+        let earlier_at_exit = Arc::clone(&earlier);
+        let interpret = move |ended| {
+            interpret_exit_status(&ended, &target, &options).map_err(|error| {
+                let is_same = |earlier: &TransportError| earlier.kind() == error.kind() && !is_wrong_key(&error);
+                take(&earlier_at_exit).filter(is_same).unwrap_or(error)
+            })
+        };
+        super::process::start(&mut process, &self.target.host, interpret).map_err(|error| {
+            take(&earlier).unwrap_or_else(|| TransportError::OpenSsh {
+                host: self.target.host.clone(),
+                program: self.options.openssh_program.clone(),
+                why: error.to_string(),
+            })
         })
     }
 
     pub(super) fn host(&self) -> &str {
         &self.target.host
     }
+}
+
+fn is_wrong_key(error: &TransportError) -> bool {
+    matches!(error, TransportError::HostKey(error) if !matches!(**error, HostKeyError::Unknown { .. }))
 }
 
 fn interpret_exit_status(ended: &Ended, target: &Target, options: &SshOptions) -> Result<ExitStatus, TransportError> {

@@ -6,6 +6,7 @@ use super::known_hosts::HostRecords;
 use super::libssh2::{self, Libssh2Session};
 use super::session::Session;
 use super::target::{LoginKeys, SshOptions, Target};
+use std::path::PathBuf;
 
 /// A host with its SSH settings and its jump hosts. [`SshConfig::route`](super::SshConfig::route) creates it.
 #[derive(Debug, Clone)]
@@ -19,11 +20,12 @@ pub struct Route {
     /// the jump host's address, but `target.host` still names the final host.
     pub(super) jump_name: Option<String>,
     pub(super) jump: Option<Box<Self>>,
-    /// The address as `ssh` expects it: before the configuration has replaced it.
-    pub(super) given_address: String,
-    /// True if the configuration has a line that the built-in client does not support.
+    /// The target as `ssh` expects it: before the configuration has replaced its address.
+    pub(super) given: Target,
+    /// The key files of the command line.
+    pub(super) given_identities: Vec<PathBuf>,
+    /// True if the configuration has a setting that the built-in client does not support.
     pub(crate) needs_openssh: bool,
-    pub(super) has_certificate_file: bool,
 }
 
 impl Route {
@@ -36,9 +38,9 @@ impl Route {
             key_alias: None,
             jump_name: None,
             jump: None,
-            given_address: target.address.clone(),
+            given: target.clone(),
+            given_identities: options.identities.clone(),
             needs_openssh: false,
-            has_certificate_file: false,
         }
     }
 
@@ -52,15 +54,6 @@ impl Route {
     pub(crate) fn pin_host_keys(&mut self, keys: Vec<super::Fingerprint>) {
         self.target.host_keys = keys;
         self.require_new_connection();
-    }
-
-    /// Returns whether a hop has a certificate that only OpenSSH can offer.
-    pub(super) fn has_certificate_for_openssh(&self) -> bool {
-        self.hops().iter().any(|hop| {
-            let mut identities = super::identity::read(&hop.options.identities).into_iter();
-            hop.has_certificate_file
-                || identities.any(|identity| identity.certificate.is_some() && identity.private.is_err())
-        })
     }
 
     /// Returns the public keys of the route's identity files. Skips files whose public key cannot be read.

@@ -32,7 +32,7 @@ impl Route {
             program: self.options.openssh_program.clone(),
             why,
         };
-        self.target.validate()?;
+        self.given.validate()?;
         let file = tempfile::NamedTempFile::new().map_err(|error| failed(error.to_string()))?;
 
         let mut ssh = Command::new(&self.options.openssh_program);
@@ -47,9 +47,9 @@ impl Route {
                 "-oConnectTimeout={}",
                 self.options.connect_timeout.as_secs().max(1)
             ))
-            .args(self.target.port.map(|port| format!("-p{port}")))
-            .args(self.target.user.iter().map(|user| format!("-l{user}")))
-            .args(["-n", "--", &self.given_address, "true"]);
+            .args(self.given.port.map(|port| format!("-p{port}")))
+            .args(self.given.user.iter().map(|user| format!("-l{user}")))
+            .args(["-n", "--", &self.given.address, "true"]);
         let output = ssh.output().map_err(|error| failed(error.to_string()))?;
 
         let line = std::fs::read_to_string(&file).unwrap_or_default();
@@ -71,6 +71,7 @@ impl Route {
         let mut route = self.clone();
         address.clone_into(&mut route.target.address);
         route.target.port = port.parse().ok();
+        (route.target.user, route.key_alias) = (None, None);
         Some((route, key))
     }
 }

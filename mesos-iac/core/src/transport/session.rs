@@ -25,25 +25,10 @@ impl Session {
     /// # Errors
     /// A [`TransportError`] that names the failed step.
     pub async fn connect(method: Method, target: &Target, options: &SshOptions) -> Result<Self, TransportError> {
-        Self::connect_via_route(method, &Route::direct(target, options)).await
-    }
-
-    /// Connects to the final host of a route. The OpenSSH client ignores the route's jump hosts and looks them up in
-    /// `ssh_config` itself.
-    pub(crate) async fn connect_via_route(method: Method, route: &Route) -> Result<Self, TransportError> {
-        let mut target = route.target.clone();
-        if matches!(method, Method::Libssh2) && !route.needs_openssh {
-            match route.connect().await {
-                Err(TransportError::Authentication { .. }) if route.has_certificate_for_openssh() => {
-                    target.user = Some(target.login().to_owned());
-                    target.address.clone_from(&route.given_address);
-                }
-                result => return result,
-            }
+        match method {
+            Method::Libssh2 => Route::direct(target, options).connect().await,
+            Method::OpenSsh => Ok(Self::OpenSsh(OpenSshSession::new(target, options).await?)),
         }
-        Ok(Self::OpenSsh(
-            OpenSshSession::with_login_keys(&target, &route.options, route.keys).await?,
-        ))
     }
 
     /// Starts a command line, which is interpreted by the login shell on the host. Build the command line only from

@@ -208,7 +208,7 @@ fn judge_inventory(tree: &Tree, path: &str) -> Option<bool> {
         return None;
     }
 
-    let text = crate::import::decode_text(&tree.load(path).ok()?.0).0;
+    let text = crate::import::decode_text(&tree.load(path).ok()?.0).ok()?;
     let is_certain = text
         .lines()
         .any(|line| line.starts_with('[') || line.contains(" ansible_"));

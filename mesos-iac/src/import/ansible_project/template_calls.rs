@@ -58,7 +58,8 @@ impl Readers {
             }
             let text = tree
                 .load(&path)
-                .map(|(content, _)| decode_text(&content).0)
+                .ok()
+                .and_then(|(content, _)| decode_text(&content).ok())
                 .unwrap_or_default();
             if !yaml::is_template(&text) {
                 continue;

@@ -218,8 +218,10 @@ impl Tree {
 
     pub(super) fn read_text(&mut self, path: &str) -> Option<String> {
         self.seen.insert(path.to_owned());
-        let loaded = self.load(path).map_err(|error| self.leave(path, &error, UNREADABLE));
-        Some(decode_text(&loaded.ok()?.0).0)
+        let text = self
+            .load(path)
+            .and_then(|(content, _)| decode_text(&content).map_err(|error| error.to_string()));
+        text.map_err(|error| self.leave(path, &error, UNREADABLE)).ok()
     }
 
     /// Parses a file that the import may not need.

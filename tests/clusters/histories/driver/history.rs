@@ -214,13 +214,12 @@ impl Dice {
     fn run(&mut self) -> Step {
         let options = match self.below(12) {
             0..3 => "--prune",
-            3 | 4 if !self.pulls => "--revert-failed",
+            3 | 4 if !self.pulls => "--keep-failed",
             5 => self.pick(&[
                 "--only=/srv/app/release",
                 "--only=/srv/app/settings",
                 "--only=service[app]",
             ]),
-            6 if self.has_real_hosts && !self.pulls => self.pick(&["--confirm=60s", "--confirm=60s --revert-failed"]),
             7 => return Step::KilledApply,
             _ => return self.plain_run(),
         };

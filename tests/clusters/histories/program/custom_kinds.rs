@@ -50,6 +50,10 @@ impl Converge for Tripwire {
         Ok(Diff::of("content", read_text(system, &self.path)?.as_deref(), "").into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        false
+    }
+
     fn apply(&self, _: &dyn System, _: &Diff) -> Result<()> {
         rustix::process::kill_process(rustix::process::getpid(), rustix::process::Signal::KILL).map_err(crate::to_error)
     }

@@ -73,7 +73,12 @@ impl Declares for FakeApp {
         if is_for_sandboxes {
             cx.add(custom_kinds::tripwire(TRIPWIRE).after((release, settings)));
         } else {
-            let kill = command(["sh", "-c", "touch \"$0\"; kill -KILL $PPID", TRIPWIRE]);
+            let kill = command([
+                "sh",
+                "-c",
+                "test -e \"$0\" || { touch \"$0\"; kill -KILL $PPID; }",
+                TRIPWIRE,
+            ]);
             cx.add(kill.name(TRIPWIRE).creates(TRIPWIRE).after((release, settings)));
         }
         cx.add(app);

@@ -13,14 +13,14 @@
 #             the static agent
 #   profile   on ten hosts: the processor time of each program in those runs. Installs `perf`
 #   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
-#   release   on five hosts each: runs that change nothing, with release 0.1.3 and with the checkout. Also after the hosts
-#             have held 100 secrets. Uses debug builds, as `cargo run` does, with static agents. Needs the Git history
+#   release   on five hosts each: runs that change nothing and edits, with release 0.1.4 and with the checkout. Also after
+#             the hosts have held 100 secrets. Uses debug builds, as `cargo run` does, with static agents. Needs the Git history
 #   hundred   on 100 hosts: runs that change nothing
 #   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
-#             debug build and no separate agent
+#             debug build
 #   kinds     runs that change nothing, with 1,000 resources of many kinds, compared with 1,000 files. Each GROUP names
 #             a workload of tests/clusters/kind_workload.rs. If BENCH_BUILD names a directory, uses the programs
-#             `clusters` and `fleet` from that directory, and no separate agent
+#             `clusters` and `fleet` from that directory, and the agent of MESOS_IAC_AGENT
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$HERE/../../../.."
@@ -86,16 +86,16 @@ build_optimized() {
     APPLY=("$PROGRAM" apply "${OPTIONS[@]}")
 }
 
-# Installs mesos-iac, and builds the workload in a new project. The program has to find the installed agent.
+# Builds the workload in a new project. The program links its agent.
 build_default() {
     local root=$PWD/target/tmp/default-path project=$SCRATCH/reference-workload program
-    cargo install --quiet --locked --force --path mesos-iac --no-default-features --features new --root "$root"
+    cargo install --quiet --locked --force --debug --path mesos-iac/new --example mesos-iac --root "$root"
     "$root/bin/mesos-iac" new "$project" >/dev/null 2>&1
     cp "$SOURCE" "$project/src/main.rs"
     cp -r "$HERE/templates" "$project"
     program=$(cd "$project" && unset "${!CARGO_PROFILE_@}" && CARGO_TARGET_DIR=$root/target executable_of cargo build)
     FLEET=$(executable_of cargo build --bench fleet)
-    APPLY=(env "CARGO_INSTALL_ROOT=$root" "$program" apply "${OPTIONS[@]:0:6}")
+    APPLY=(env "CARGO_MANIFEST_DIR=$project" "$program" apply "${OPTIONS[@]:0:6}")
 }
 
 # Arguments: BUILD. Sets APPLY to the command of a build of `figure_ten`.
@@ -118,11 +118,7 @@ measure_first_runs() {
         for build in "${BUILDS[@]}"; do
             select_build "$build"
             undo
-            on_hosts 'ln -s /opt/xz /usr/local/bin/xz'
-            measure "$1" "$build, upload with xz" 0 "${APPLY[@]}" "${@:2}" --set watch=false
-            on_hosts 'rm /usr/local/bin/xz'
-            undo
-            measure "$1" "$build, upload with gzip" 0 "${APPLY[@]}" "${@:2}" --set watch=false
+            measure "$1" "$build, upload" 0 "${APPLY[@]}" "${@:2}" --set watch=false
             undo ! -name agents
             measure "$1" "$build" 0 "${APPLY[@]}" "${@:2}" --set watch=false
             undo ! -name agents
@@ -204,16 +200,11 @@ build_all() {
 
 # Prints the size of each upload. The runs also store the compressed agents for the measured runs.
 print_uploads() {
-    local form host
-    for host in "${HOSTS[@]}"; do "$TESTBED" exec "$host" -- install -m 755 /dev/stdin /opt/xz </usr/bin/xz; done
     for build in "${BUILDS[@]}"; do
         select_build "$build"
-        for form in xz gzip; do
-            undo
-            if [[ $form == xz ]]; then on_hosts 'ln -s /opt/xz /usr/local/bin/xz'; else on_hosts 'rm /usr/local/bin/xz'; fi
-            quietly testbed controller "${APPLY[@]}" --format json
-            echo "upload to a host: $build, $form: $(grep -m 1 agent_uploaded "$SCRATCH/output" | grep -o '"bytes":[0-9]*')"
-        done
+        undo
+        quietly testbed controller "${APPLY[@]}" --format json
+        echo "upload to a host: $build: $(grep -m 1 agent_uploaded "$SCRATCH/output" | grep -o '"bytes":[0-9]*')"
     done
 }
 
@@ -259,11 +250,11 @@ figure_peers() {
     done
 }
 
-# Builds today's workload and the agent with release 0.1.3, and sets APPLY_RELEASE.
+# Builds today's workload and the agent with release 0.1.4, and sets APPLY_RELEASE.
 build_release() {
-    local checkout=target/tmp/releases/4bb67a21 program agent
+    local checkout=target/tmp/releases/c284f939 program agent
     mkdir -p $checkout
-    git archive 4bb67a21 | tar -x -C $checkout
+    git archive c284f939 | tar -x -C $checkout
     cp -p "$SOURCE" $checkout/tests/testbed/bench
     program=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --example reference_workload)
     # Cargo would join the aliases `agent` of both checkouts.
@@ -297,9 +288,16 @@ figure_release() {
         fi
         sync
         for ((run = 1; run <= 4 * IDLE_RUNS; run++)); do
-            measure "$case" 0.1.3 0 "${old[@]}" --detailed-exitcode
+            measure "$case" 0.1.4 0 "${old[@]}" --detailed-exitcode
             measure "$case" checkout 0 "${new[@]}" --detailed-exitcode
         done
+    done
+    for ((run = 1; run <= 3 * EDITS; run++)); do
+        on_hosts "systemctl reset-failed 'mesos-slave*'"
+        sync
+        measure edit 0.1.4 2 "${old[@]}" --detailed-exitcode --set "rev=2$run"
+        sync
+        measure edit checkout 2 "${new[@]}" --detailed-exitcode --set "rev=2$run"
     done
 }
 
@@ -347,11 +345,9 @@ figure_kinds() {
     done
 }
 
-# Builds the program and runs it on six hosts. The program runs from the scratch directory, so that it does not find the
-# agent that `cargo agent` built.
+# Builds the program and runs it on six hosts.
 build_and_run() {
-    cp "$(executable_of cargo build --example reference_workload)" "$SCRATCH/program"
-    testbed controller "$SCRATCH/program" "$1" "${OPTIONS[@]}" --limit 'bench-0-[0-5]' >"$SCRATCH/output" 2>&1 ||
+    testbed controller "$(executable_of cargo build --example reference_workload)" "$1" "${OPTIONS[@]}" --limit 'bench-0-[0-5]' >"$SCRATCH/output" 2>&1 ||
         { cat "$SCRATCH/output" >&2 && exit 1; }
 }
 

@@ -292,7 +292,7 @@ fn leader_goes_last_even_in_an_ensemble_of_two() {
 fn broken_release_never_reaches_a_second_host() {
     let mut site = FakeSite::new(4, CANARY);
     for _ in 0..2 {
-        let run = site.set_version(BROKEN_VERSION).apply();
+        let run = site.set_version(BROKEN_VERSION).keep_failed().apply();
         assert_eq!([format_batches(&run), site.drained_hosts()], ["h1", "h1"]);
         assert!(run.failures()[0].contains("the health check did not pass within 2m"));
         assert_turn_stopped(&run, "h2", "the update of front failed on h1");
@@ -327,7 +327,7 @@ fn interrupted_partial_update_resumes_safely() {
 fn partial_runs_leave_a_broken_host_drained() {
     let mut site = FakeSite::with_store(3, ONE_AT_A_TIME, Some(ONE_AT_A_TIME));
     for (only, turns) in [("role=front", "h1"), ("/etc/front", "h1"), ("role=front-proxy", "")] {
-        let run = site.set_version(BROKEN_VERSION).only(only).apply();
+        let run = site.set_version(BROKEN_VERSION).keep_failed().only(only).apply();
         assert_eq!([format_batches(&run), site.drained_hosts()], [turns, "h1"], "{only}");
     }
     site.set_version("2").only("role=store").apply();
@@ -389,7 +389,12 @@ fn tolerated_failure_reduces_the_batch_size() {
 #[test]
 fn update_stops_after_too_many_failures() {
     let mut site = FakeSite::new(4, ONE_AT_A_TIME);
-    let run = site.set_version(BROKEN_VERSION).max_failures(1).allow_down(4).apply();
+    let run = site
+        .set_version(BROKEN_VERSION)
+        .max_failures(1)
+        .allow_down(4)
+        .keep_failed()
+        .apply();
     assert_eq!([format_batches(&run), site.drained_hosts()], ["h1|h2", "h1 h2"]);
     assert_turn_stopped(&run, "h3", "the update of front failed on h[1-2]");
 }
@@ -599,7 +604,11 @@ fn drain_does_not_load_an_incomplete_configuration() {
     // hosts. Then make the second change on `lb` fail, which leaves the new certificate next to the old key.
     stop_unit(&fake, "lb", "proxy.service");
     fake.prepare("lb", |system| system.failing_at(2));
-    let run = fake.redefine(&cluster_behind_proxy(proxy, "2")).unwrap().apply();
+    let run = fake
+        .redefine(&cluster_behind_proxy(proxy, "2"))
+        .unwrap()
+        .keep_failed()
+        .apply();
     assert_eq!((format_batches(&run).as_str(), run.changes().len()), ("lb", 1));
     assert_eq!(format_batches(&fake.apply()), "lb|h1|h2|h3");
 }
@@ -657,7 +666,7 @@ fn partly_installed_hosts_are_updated_one_by_one() {
 #[test]
 fn unfinished_role_is_updated_before_other_roles() {
     let mut site = FakeSite::with_store(2, AFTER_STORE, Some(ONE_AT_A_TIME));
-    site.set_version(BROKEN_VERSION).apply();
+    site.set_version(BROKEN_VERSION).keep_failed().apply();
     site.front = ONE_AT_A_TIME;
     assert_eq!(restarted_services(&site.set_version("2").apply())[0], "h1[store]");
 }
@@ -937,6 +946,11 @@ impl TurnChecker {
                 }
                 Event::TurnFinished(result) if result.outcome == TurnOutcome::Healthy => {
                     assert!(self.open.get_mut(&result.role).unwrap().remove(&host));
+                }
+                Event::TurnReverted(turn) if turn.failure.is_none() => {
+                    for role in &turn.roles {
+                        assert!(self.open.get_mut(role).unwrap().remove(&host));
+                    }
                 }
                 Event::DrainStarted(drain) => {
                     self.drained.insert(drain.host.to_string());

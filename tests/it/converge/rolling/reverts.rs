@@ -1,4 +1,4 @@
-//! Tests `apply --revert-failed`.
+//! Tests the revert of a failed turn.
 
 use super::*;
 use crate::cli::progress::{installed_lab, parse_json_lines, run};
@@ -6,8 +6,8 @@ use crate::support::assert_snapshot;
 use crate::support::short_or_long;
 use mesos_iac::converge::RevertedTurn;
 
-const APPLY_BROKEN: &str = "apply --revert-failed --set release=broken";
-const LOG: &str = "hosts/app-1/.mesos-iac/state/turn-undo";
+const APPLY_BROKEN: &str = "apply --set release=broken";
+const LOG: &str = "hosts/app-1/.mesos-iac/state/undo/log";
 
 fn reverted_turn(run: &FakeRun) -> Option<&RevertedTurn> {
     run.events().iter().find_map(|(_, event)| match event {
@@ -22,7 +22,7 @@ fn site_with(extra: fn(&mut Cx<'_>)) -> FakeSite {
 
 impl FakeSite {
     fn apply_broken(&mut self) -> FakeRun {
-        self.set_version(BROKEN_VERSION).revert_failed().apply()
+        self.set_version(BROKEN_VERSION).apply()
     }
 
     fn text_on_canary(&self, path: &str) -> Option<String> {
@@ -53,10 +53,7 @@ fn canary_serves_again_and_the_update_stops() {
         assert_eq!(site.fake.plan().plan("h1"), before.plan("h1"));
     }
     site.assert_untouched();
-    assert_eq!(
-        format_batches(&site.set_version("2").revert_failed().apply()),
-        "h1|h2 h3|h4"
-    );
+    assert_eq!(format_batches(&site.set_version("2").apply()), "h1|h2 h3|h4");
     site.apply_broken();
     assert_eq!(site.text_on_canary("/etc/front").unwrap(), "2");
 }
@@ -99,7 +96,7 @@ fn service_that_read_no_change_is_not_restarted() {
         cx.add(command(["migrate"]).creates("/migrated").before(front));
     };
     site.fake.prepare("h*", |system| system.with_command(["migrate"], 1));
-    let run = site.set_version("2").revert_failed().apply();
+    let run = site.set_version("2").apply();
     assert_eq!(reverted_turn(&run).unwrap().actions, ["restored /etc/front"]);
     site.front.extra = |_| {};
     site.assert_untouched();
@@ -166,9 +163,9 @@ fn revert_survives_an_interruption_at_any_event() {
 }
 
 #[test]
-fn run_without_the_option_deletes_the_saved_state() {
+fn run_that_keeps_failures_deletes_the_saved_state() {
     let lab = lab_with_open_turn();
-    run(&lab, "apply --set release=broken").expect(4);
+    run(&lab, "apply --keep-failed --set release=broken").expect(4);
     assert!(!lab.exists(LOG));
     let ran = run(&lab, APPLY_BROKEN).expect(4);
     assert!(ran.stdout.contains("no earlier state of app is saved"), "{ran}");
@@ -184,10 +181,6 @@ fn report_shows_the_revert() {
     assert!(!lab.exists(LOG));
     let lines = parse_json_lines(&run(&lab, &format!("{APPLY_BROKEN} --format json")).expect(4));
     assert_eq!(lines.last().unwrap()["undone"]["not_updated"][0]["reason"], "reverted");
-    for option in ["--fail-fast", "--no-rolling"] {
-        let ran = run(&lab, &format!("{APPLY_BROKEN} {option}")).expect(1);
-        assert!(ran.stderr.contains("cannot be used with"), "{ran}");
-    }
 }
 
 /// Returns sandboxes in which `app-1` was unhealthy after its revert, and has a third release by now.
@@ -222,7 +215,7 @@ fn damaged_log_is_kept_and_restores_nothing() {
         let ran = run(&lab, APPLY_BROKEN).expect(4);
         assert!(ran.stdout.contains("this turn cannot be reverted"), "{ran}");
         assert_eq!(std::fs::read(lab.path(&format!("{LOG}.damaged"))).unwrap(), content);
-        run(&lab, "apply --revert-failed --set release=2").expect(0);
+        run(&lab, "apply --set release=2").expect(0);
     }
 }
 
@@ -232,7 +225,7 @@ fn masked_diff_shows_the_restored_release() {
     std::fs::write(lab.path("token"), "xyzzy-token").unwrap();
     run(&lab, "apply --set release=secret-1").expect(0);
     std::fs::write(lab.path("hosts/app-1/etc/sick"), "").unwrap();
-    run(&lab, "apply --revert-failed --set release=secret-2").expect(4);
+    run(&lab, "apply --set release=secret-2").expect(4);
     let plan = run(&lab, "plan --limit app-1 --set release=secret-2").stdout;
     assert!(plan.contains("-login of secret-1") && !plan.contains("xyzzy"), "{plan}");
 }
@@ -263,7 +256,7 @@ fn history_names_the_files_and_restarts_of_a_revert() {
 #[test]
 fn only_does_not_end_the_turn_of_a_half_updated_role() {
     let mut site = FakeSite::new(2, ONE_AT_A_TIME);
-    site.set_version(BROKEN_VERSION).apply();
+    site.set_version(BROKEN_VERSION).keep_failed().apply();
     let run = site.set_version("2").only("file[/etc/front.works]").apply();
     let failures = run.failures().concat();
     assert!(failures.contains("file[/etc/front] is not up to date"), "{failures}");
@@ -281,6 +274,6 @@ fn turn_fails_if_it_stops_a_service_without_a_check() {
             cx.add(crate::converge::liveness::Careless { name }.after(worker));
         }
     });
-    assert_eq!(format_batches(&site.set_version("2").revert_failed().apply()), "h1");
+    assert_eq!(format_batches(&site.set_version("2").apply()), "h1");
     site.assert_untouched();
 }

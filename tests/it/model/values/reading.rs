@@ -218,7 +218,10 @@ fn failed_restart_defers_the_observation() {
     apply(&mut fakes);
     write_file(&mut fakes, "web", "/config", "old");
     write_file(&mut fakes, "web", "/in", "2");
-    let run = fakes.prepare("web", |system| system.failing_at(2)).apply();
+    let run = fakes
+        .prepare("web", |system| system.failing_at(2))
+        .keep_failed()
+        .apply();
     assert_eq!(run.changes(), ["web: file[/config]"]);
     assert_eq!(run.summary("web").unwrap().refreshes_failed, 1);
     assert_contains(unknown_reason(&fakes.plan(), "web", "value[/in]"), "service[daemon]");

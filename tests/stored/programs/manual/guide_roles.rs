@@ -102,7 +102,7 @@ fn declare(cx: &mut Cx<'_>) {
     let has_no_socket = "! grep -qs '^-s' /etc/memcached.conf || { echo 'clients would lose their socket'; exit 1; }";
     cx.add(safeguard("cache-socket").script(has_no_socket).only_on_takeover().before(config));
     cx.add(safeguard("cache-answers").command(["memcping", "--servers=127.0.0.1"]).after(cache));
-    cx.add(safeguard("cache-restart").restores_files().before(cache));
+    // Upgrade step: Delete `.restores_files()`.
 }
 }
 

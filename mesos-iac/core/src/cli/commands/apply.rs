@@ -1,4 +1,4 @@
-use crate::agent::{Confirm, Mode, RunOptions};
+use crate::agent::{Confirm, DEFAULT_TIME_LIMIT, Mode, RunOptions};
 use crate::cli::args::{ExitCodeArguments, TakeoverArguments, TargetArguments, parse_count, parse_positive_count};
 use crate::cli::error::CliError;
 use crate::cli::host_run::{RunRequest, execute};
@@ -11,9 +11,6 @@ use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::model::Cluster;
 use crate::report::View;
 use crate::words::HumanDuration;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
-use std::io;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -30,6 +27,9 @@ pub(in crate::cli) struct ApplyArguments {
     /// that definition
     #[arg(long, requires = "plan")]
     pub(in crate::cli) force: bool,
+    /// Apply a commit that is older than that of a host's last run
+    #[arg(long)]
+    pub(in crate::cli) undo: bool,
     /// Reason for the run, which the hosts record in their history
     #[arg(long, value_name = "TEXT", value_parser = run_origin::parse_note)]
     pub(in crate::cli) note: Option<String>,
@@ -42,11 +42,15 @@ pub(in crate::cli) struct ApplyArguments {
     /// Ignore closed windows, pauses and a freeze; the history records that
     #[arg(long = "override")]
     pub(in crate::cli) overrides: bool,
-    /// Revert the changes on any host that cannot be reached again within this time after the run. The host reverts
-    /// files, directories, links and units by itself, even after a reboot. Packages, users and commands are not
-    /// reverted; the run lists them
-    #[arg(long, value_name = "TIME", conflicts_with = "sandbox")]
+    /// Time limit for the new login that must work after a change, and for a command after a stop [default: 1m]
+    #[arg(long, value_name = "TIME")]
     pub(in crate::cli) confirm: Option<HumanDuration>,
+    /// Keep the changes without testing a new login, as for a retired host or a new SSH port
+    #[arg(long, conflicts_with = "confirm")]
+    pub(in crate::cli) allow_lockout: bool,
+    /// Leave rejected files and failed turns on the host, although its service may stay down
+    #[arg(long)]
+    pub(in crate::cli) keep_failed: bool,
     #[command(flatten)]
     pub(in crate::cli) rolling: RollingArguments,
     #[command(flatten)]
@@ -73,9 +77,6 @@ pub(in crate::cli) struct RollingArguments {
     #[arg(long, value_name = "BATCHES", help_heading = "Rolling updates")]
     #[arg(value_parser = parse_positive_count, allow_negative_numbers = true)]
     pub(in crate::cli) pause_after: Option<NonZeroUsize>,
-    /// Revert the files and units of a failed turn, and end its drain if the host is healthy again
-    #[arg(long, conflicts_with_all = ["fail_fast", "no_rolling"], help_heading = "Rolling updates")]
-    pub(in crate::cli) revert_failed: bool,
     /// Change all hosts at once, without health checks and drains. For emergencies
     #[arg(long, conflicts_with_all = ["max_failures", "allow_down", "pause_after"], help_heading = "Rolling updates")]
     pub(in crate::cli) no_rolling: bool,
@@ -125,7 +126,11 @@ pub(in crate::cli) fn apply(
             fail_fast: arguments.fail_fast,
             prune: arguments.prune,
             force: arguments.force,
-            confirm: arguments.confirm.map(confirmation_settings).transpose()?,
+            checkout: run_origin::checkout(),
+            undoes: arguments.undo,
+            confirm: Some(login_test(arguments.confirm.unwrap_or(DEFAULT_TIME_LIMIT))?)
+                .filter(|_| !arguments.allow_lockout),
+            keeps_failed: arguments.keep_failed,
             ..RunOptions::default()
         },
         view: View::Changes,
@@ -135,7 +140,7 @@ pub(in crate::cli) fn apply(
                 max_failures: arguments.rolling.max_failures,
                 allowed_down: arguments.rolling.allow_down,
                 pause_after: arguments.rolling.pause_after.map(NonZeroUsize::get),
-                reverts_failed_turns: arguments.rolling.revert_failed,
+                keeps_failed: arguments.keep_failed,
             },
             note: arguments.note.clone(),
             overrides: arguments.overrides,
@@ -150,9 +155,8 @@ pub(in crate::cli) fn apply(
     Ok(verdict.exit(exit_code.detailed_exitcode))
 }
 
-/// Builds the settings for `--confirm` and generates their random token. A host reverts the run unless it receives that
-/// token in time.
-fn confirmation_settings(within: HumanDuration) -> Result<Confirm, CliError> {
+/// Returns the settings of the login test. Each host gets its logins later.
+fn login_test(within: HumanDuration) -> Result<Confirm, CliError> {
     const MIN_TIME_LIMIT: HumanDuration = HumanDuration(Duration::from_secs(5));
     const MAX_TIME_LIMIT: HumanDuration = HumanDuration(Duration::from_secs(24 * 3600));
     if !(MIN_TIME_LIMIT..=MAX_TIME_LIMIT).contains(&within) {
@@ -161,9 +165,8 @@ fn confirmation_settings(within: HumanDuration) -> Result<Confirm, CliError> {
         ));
         return Err(error.with_hint("use `--confirm 60s`, which is enough for a slow host"));
     }
-    let token = crate::random::bytes::<16>().map_err(|error| CliError::from(io::Error::from(error)))?;
     Ok(Confirm {
         within,
-        token: BASE64.encode(token),
+        logins: Vec::new(),
     })
 }

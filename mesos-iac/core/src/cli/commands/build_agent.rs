@@ -1,15 +1,16 @@
 //! The command `build-agent`. Cargo cannot turn off the features of a dependency, so the command generates a crate
 //! that depends on the project's libraries without the controller.
 
-use crate::AgentCommand;
 use crate::cli::agent_cache::AgentCache;
 use crate::cli::args::Format;
 use crate::cli::built_agents::{
-    ARCHITECTURES, BuiltAgents, Contents, MUSL_ARCHITECTURES, default_architecture, modification_time,
+    ARCHITECTURES, Build, BuiltAgents, Contents, MUSL_ARCHITECTURES, custom_parts, default_architecture,
+    modification_time,
 };
 use crate::cli::cargo_project::{Package, Project, cargo, output_of, tool};
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
+use crate::cli::linked_agent::AGENT_BUILD_VARIABLE;
 use crate::cli::session::OutputSettings;
 use crate::collect::CollectTree as _;
 use crate::model::registry::{self, is_own_library};
@@ -20,12 +21,24 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// The profile of the workspace of mesos-iac, which optimizes for size.
-const PROFILE: &str =
-    "[profile.agent]\ninherits = \"release\"\nopt-level = \"s\"\nlto = true\ncodegen-units = 1\nstrip = true\n";
+/// The profile `agent` optimizes for size. The profile `quick` optimizes only what hashes and unpacks.
+const PROFILES: &str = r#"[profile.agent]
+inherits = "release"
+opt-level = "s"
+lto = true
+codegen-units = 1
+strip = true
 
-/// Flags for a static executable. A fixed address saves the table of relocations, and its work at each start.
-const RUST_FLAGS: &str = "-Ctarget-feature=+crt-static\x1f-Crelocation-model=static";
+[profile.quick]
+inherits = "release"
+opt-level = 0
+strip = true
+package = { curve25519-dalek.opt-level = 3, miniz_oxide.opt-level = 3, sha2.opt-level = 3 }
+"#;
+
+/// Flags for a static executable. A fixed address saves the table of relocations, and its work at each start. Code
+/// that only the controller uses would cause warnings.
+const RUST_FLAGS: &str = "-Ctarget-feature=+crt-static\x1f-Crelocation-model=static\x1f--cap-lints=allow";
 
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct BuildAgentArguments {
@@ -45,7 +58,7 @@ fn write_crate(project: &Project, directory: &Path, libraries: &BTreeMap<&str, &
     tables.extend(project.patches().map(|patches| ("patch".to_owned(), patches)));
     let imports: Vec<String> = libraries.keys().map(|name| format!("use {name} as _;\n")).collect();
     let manifest =
-        format!("[package]\nname = \"static-agent\"\nedition = \"2024\"\n\n[workspace]\n\n{PROFILE}\n{tables}");
+        format!("[package]\nname = \"static-agent\"\nedition = \"2024\"\n\n[workspace]\n\n{PROFILES}\n{tables}");
     let main = imports.concat() + "\nfn main() -> std::process::ExitCode {\n    mesos_iac_core::agent_main()\n}\n";
     fs::create_dir_all(directory.join("src"))?;
     for (name, text) in [("Cargo.toml", manifest), ("src/main.rs", main)] {
@@ -112,7 +125,7 @@ pub(in crate::cli) fn build_agent(
     arguments: &BuildAgentArguments,
 ) -> Result<ExitCode, CliError> {
     let architecture = arguments.arch.as_deref().unwrap_or_else(|| default_architecture());
-    let path = build_and_store_agent(terminal.environment, architecture)?;
+    let path = build_and_store_agent(terminal.environment, architecture, Build::Optimized)?;
     match terminal.format {
         Format::Json => writeln!(
             std::io::stdout(),
@@ -132,22 +145,18 @@ pub(in crate::cli) fn build_agent(
 pub(in crate::cli) fn build_and_store_agent(
     environment: &Environment,
     architecture: &str,
+    quality: Build,
 ) -> Result<PathBuf, CliError> {
     let Some((_, target, toolchain)) = ARCHITECTURES.into_iter().find(|(name, ..)| *name == architecture) else {
         return Err(CliError::usage(format!("unsupported architecture {architecture}"))
             .with_hint("name that of the hosts with `--arch`"));
     };
-    let cache = environment
-        .cache_directory()
-        .ok_or_else(|| CliError::usage("missing cache directory").with_hint("set HOME or XDG_CACHE_HOME"))?;
+    let built = BuiltAgents::open(environment)?;
     let project =
         Project::read().map_err(|error| error.with_hint("run `build-agent` in the Cargo project of this program"))?;
-    let crates = registry::crates_of_kinds();
-    let commands = inventory::iter::<AgentCommand>;
-    let libraries: BTreeMap<&str, &Package> = crates
-        .values()
-        .copied()
-        .chain(commands().map(AgentCommand::crate_name))
+    let libraries: BTreeMap<&str, &Package> = registry::crates_of_kinds()
+        .into_values()
+        .chain(custom_parts().map(|(_, library)| library))
         .filter_map(|name| Some((name, project.library(name)?)))
         .collect_tree();
     if !libraries.contains_key("mesos_iac_core") {
@@ -161,8 +170,13 @@ pub(in crate::cli) fn build_and_store_agent(
     let target = &select_target(&mut build, architecture, target, toolchain)?;
     let directory = project.target_directory.join("mesos-iac-agent");
     write_crate(&project, &directory, &libraries)?;
+    let profile = match quality {
+        Build::Optimized => "agent",
+        Build::Quick => "quick",
+    };
     build
-        .args(["build", "--profile", "agent", "--target", target, "--manifest-path"])
+        .env(AGENT_BUILD_VARIABLE, "1")
+        .args(["build", "--profile", profile, "--target", target, "--manifest-path"])
         .arg(directory.join("Cargo.toml"));
     output_of(
         build
@@ -181,34 +195,23 @@ pub(in crate::cli) fn build_and_store_agent(
         }
     })?;
 
-    let (executable, agents) = (
-        directory.join(target).join("agent/static-agent"),
-        AgentCache::new(Some(cache.clone())),
-    );
-    let agent = agents.open_agent(&executable)?;
+    let executable = directory.join(target).join(profile).join("static-agent");
+    let agent = AgentCache::new(environment.cache_directory()).open_agent(&executable)?;
     if !agent.has_same_sources {
         let error = CliError::usage("the project has another version of mesos-iac than this program");
         return Err(error.with_hint("build this program again, or run `cargo run -- build-agent`"));
     }
-    // Stored copies save the first upload this work.
+    // A stored copy saves the first upload this work.
     agent.program.compressed().map_err(CliError::failed)?;
-    agent.program.compressed_with_xz();
-    let kinds = list_kinds(&executable, &crates, &libraries)?;
-    let omitted: Vec<&str> = crates.into_keys().filter(|kind| !kinds.contains(*kind)).collect();
-    let library = match os::IS_LINUX {
-        true => "a library, such as src/lib.rs",
-        false => "a crate of `mesos-iac new DIR --role`",
-    };
+    let omitted = list_omitted_parts(&executable, &libraries)?;
     if !omitted.is_empty() {
+        let library = match os::IS_LINUX {
+            true => "a library, such as src/lib.rs",
+            false => "a crate of `mesos-iac new DIR --role`",
+        };
         Environment::print_to_stderr(&format!(
-            "warning: the agent lacks the kinds {}, so runs that need them do not use it; move them to {library}\n",
-            omitted.join(", ")
-        ));
-    }
-    for command in commands().filter(|command| !libraries.contains_key(command.crate_name())) {
-        Environment::print_to_stderr(&format!(
-            "warning: the agent lacks the command {}, so hosts cannot run it; move it to {library}\n",
-            command.name
+            "warning: this agent lacks {}, so runs that need those do not use it; move them to {library}\n",
+            Vec::from_iter(omitted.iter().map(String::as_str)).join(", ")
         ));
     }
     let mut files = Vec::new();
@@ -222,23 +225,13 @@ pub(in crate::cli) fn build_and_store_agent(
         .into_iter()
         .filter_map(|file| Some((file.clone(), modification_time(&file)?)))
         .collect_tree();
-    Ok(BuiltAgents::new(&cache).store(architecture, &executable, &Contents { kinds, sources })?)
+    Ok(built.store(architecture, quality, &executable, &Contents { omitted, sources })?)
 }
 
-/// Returns the kinds of an agent. The agent cannot be asked, because it may be built for another architecture. A
-/// program and its library can have the same crate name, so the name of a kind must also occur in the agent.
-fn list_kinds(
-    executable: &Path,
-    crates: &BTreeMap<&str, &str>,
-    libraries: &BTreeMap<&str, &Package>,
-) -> Result<BTreeSet<String>, CliError> {
+/// Returns the custom kinds and commands that an agent lacks. The agent cannot be asked, because it may be built for
+/// another architecture. A program and its library can have the same crate name, so the name must occur in the agent.
+fn list_omitted_parts(executable: &Path, libraries: &BTreeMap<&str, &Package>) -> Result<BTreeSet<String>, CliError> {
     let agent = crate::fleet::AgentProgram::read(executable)?;
-    let is_included = |(kind, name): &(&&str, &&str)| {
-        libraries.contains_key(**name) && (is_own_library(name) || agent.contains(kind))
-    };
-    Ok(crates
-        .iter()
-        .filter(is_included)
-        .map(|(kind, _)| (*kind).to_owned())
-        .collect_tree())
+    let omitted = custom_parts().filter(|(name, library)| !libraries.contains_key(library) || !agent.contains(name));
+    Ok(omitted.map(|(name, _)| name.to_owned()).collect_tree())
 }

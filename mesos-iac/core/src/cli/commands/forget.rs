@@ -27,7 +27,7 @@ pub(in crate::cli) struct ForgetArguments {
 /// Runs `forget`: stops managing orphaned resources without removing them from the hosts.
 ///
 /// First asks all selected hosts for their orphaned resources. Changes nothing unless each of `resources` is orphaned
-/// on at least one host.
+/// on at least one host, or can have an unfinished change.
 pub(in crate::cli) fn forget(
     session: &Session<'_>,
     target: &TargetArguments,
@@ -64,7 +64,14 @@ pub(in crate::cli) fn forget(
             _ => {}
         }
     }
-    if let Some(resource) = resources.iter().find(|resource| !orphans.contains(resource)) {
+    let may_be_unfinished = |id: &ResourceId| {
+        let mut entries = hosts.iter().filter_map(|host| host.catalog.entry(id));
+        entries.any(|entry| entry.unfinished_mark().is_some())
+    };
+    if let Some(resource) = resources
+        .iter()
+        .find(|id| !orphans.contains(id) && !may_be_unfinished(id))
+    {
         return Err(not_orphaned_error(&hosts, resource, &orphans, &unavailable));
     }
     let request = RunRequest {

@@ -173,12 +173,7 @@ fn desired_machines(
     connection: &ConnectionArguments,
 ) -> Result<Vec<MachineSpec>, CliError> {
     let hosts: Vec<&Host> = selected.iter().map(|(host, _)| host.host()).collect();
-    let routes = resolve_routes(
-        terminal.environment,
-        connection,
-        connection.ssh_config.as_deref(),
-        &hosts,
-    )?;
+    let routes = resolve_routes(terminal.environment, connection, &hosts)?;
     let machines = selected.into_iter().zip(&routes);
     machines
         .map(|((host, provider), route)| Ok(MachineSpec::from_host(host, provider, route)?))

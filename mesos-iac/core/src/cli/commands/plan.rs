@@ -22,7 +22,7 @@ pub(in crate::cli) struct PlanArguments {
     /// Save the plan to this file, for `show FILE` and `apply FILE`
     #[arg(short, long, value_name = "FILE", conflicts_with = "without_secrets")]
     pub(in crate::cli) output: Option<PathBuf>,
-    /// Also list changes that `apply --confirm` could not revert: packages, users, commands
+    /// Also list changes that a revert would keep: packages, users, commands
     #[arg(long)]
     pub(in crate::cli) confirm: bool,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-use crate::cli::args::{ConnectionArguments, Selection, TransportMethod};
+use crate::cli::args::{ConnectionArguments, Selection};
 use crate::cli::connection::resolve_routes;
 use crate::cli::environment::Environment;
 use crate::cli::error::CliError;
@@ -42,12 +42,7 @@ pub(in crate::cli) fn trust(
             remote.push(host);
         }
     }
-    let routes = resolve_routes(
-        terminal.environment,
-        connection,
-        connection.ssh_config.as_deref(),
-        &remote,
-    )?;
+    let routes = resolve_routes(terminal.environment, connection, &remote)?;
     let mut verdict = Verdict::new();
     // Several hosts may share a jump host, whose key should be reviewed only once. So `decided` holds the route to each
     // hop, and whether that hop was trusted.
@@ -59,7 +54,7 @@ pub(in crate::cli) fn trust(
             let is_jump_host = path.len() < hops.len();
             let is_trusted = match decided.iter().find(|(other, _)| is_jump_host && *other == path) {
                 Some((_, is_trusted)) => *is_trusted,
-                None => scan_and_review_key(&mut out, hop, connection.transport, yes, &mut verdict)?,
+                None => scan_and_review_key(&mut out, hop, yes, &mut verdict)?,
             };
             decided.push((path.clone(), is_trusted));
             if is_jump_host && !is_trusted {
@@ -76,7 +71,6 @@ pub(in crate::cli) fn trust(
 fn scan_and_review_key(
     out: &mut impl Write,
     route: &Route,
-    transport: TransportMethod,
     yes: bool,
     verdict: &mut Verdict,
 ) -> Result<bool, CliError> {
@@ -84,8 +78,9 @@ fn scan_and_review_key(
     let built_in = (!route.needs_openssh).then(|| run_on_ssh_thread(|| route.scan_host_key()));
     let scanned = match built_in.transpose()? {
         Some(Ok(key)) => Ok((route.clone(), key)),
-        Some(Err(error)) if transport != TransportMethod::Openssh => Err(error),
-        _ => route.scan_with_openssh(),
+        Some(Err(error @ TransportError::TimedOut { .. })) => Err(error),
+        Some(Err(error)) => route.scan_with_openssh().map_err(|_| error),
+        None => route.scan_with_openssh(),
     };
     match scanned {
         Ok((route, key)) if review_key(out, &route, &key, yes)? => return Ok(true),

@@ -1,7 +1,7 @@
 //! Parses playbooks and task files for `import ansible --into`.
 
 use super::yaml;
-use crate::import::source::Source;
+use crate::import::source::{Source, read_error};
 use crate::import::{Item, Variable, decode_text};
 use crate::model::Problems;
 
@@ -11,7 +11,10 @@ use crate::model::Problems;
 /// The file is invalid.
 #[doc(hidden)]
 pub fn parse_any_file(name: &str, content: &[u8]) -> Result<Item, Problems> {
-    let source = Source::new(name, &decode_text(content).0)?;
+    let source = Source::new(
+        name,
+        &decode_text(content).map_err(|error| read_error(name.as_ref(), &error))?,
+    )?;
     Ok(yaml::parse(&source, &mut Problems::new())?)
 }
 

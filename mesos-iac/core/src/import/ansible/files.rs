@@ -44,7 +44,6 @@ pub(super) fn add_inventory_files(
 /// Parses an inventory file into `builder`. Detects the format from the file extension, or else from the first line
 /// that is not a comment.
 pub(super) fn add_inventory_source(builder: &mut InventoryBuilder, source: &Source) -> Result<(), Problem> {
-    source.warning.iter().for_each(|warning| builder.warn(warning.clone()));
     let at = source.at(1);
     let unsupported = |message: &str| Err(error_at(&at, message).hint(EXPORT_HINT));
     let first = source
@@ -170,10 +169,6 @@ impl VariableReader<'_> {
         let mut variables = Vec::new();
         for file in files {
             let source = Source::read(&file)?;
-            source
-                .warning
-                .iter()
-                .for_each(|warning| add_problem_within_limit(self.warnings, warning.clone()));
             let root = match (is_encrypted(source.text.as_bytes()), self.passwords) {
                 (false, _) => yaml::parse(&source, self.warnings)?,
                 (true, Some(passwords)) => {

@@ -40,10 +40,6 @@ pub(super) fn parse_rows(
     rename: fn(&str) -> String,
     warnings: &mut Problems,
 ) -> Result<(Vec<Row>, char), Problem> {
-    source
-        .warning
-        .iter()
-        .for_each(|warning| add_problem_within_limit(warnings, warning.clone()));
     let mut reader = find_header(source, key, warnings)?;
     let header_at = source.at(reader.line);
     let header: Vec<String> = reader.read_cells(&header_at)?.iter().map(|name| rename(name)).collect();

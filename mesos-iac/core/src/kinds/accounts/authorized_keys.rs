@@ -51,7 +51,7 @@ pub struct AuthorizedKeysBuilder {
 /// Each item of `keys` holds lines in the `authorized_keys` format, with or without options. All other keys are removed
 /// from the key file, so an empty list removes all keys. A blank item is an error, because it may come from a truncated
 /// file. Comment lines are kept, and so are keys that [`authorized_key`](crate::kinds::authorized_key()) declares as
-/// literal text rather than as observed values. `apply --confirm` reverts a change that locks out the connecting user.
+/// literal text rather than as observed values. A run reverts a change that locks out the connecting user.
 /// `--prune` removes the keys that runs have added, unless the run logs in as this user.
 ///
 /// The home directory must exist. If `~/.ssh` is missing, it is created for the user with mode 0700. If

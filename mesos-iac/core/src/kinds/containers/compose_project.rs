@@ -378,6 +378,10 @@ impl Converge for ComposeProject {
         Ok(diff.into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        true
+    }
+
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         if self.present {
             self.compose_up(system)

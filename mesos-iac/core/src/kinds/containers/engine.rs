@@ -2,8 +2,8 @@
 
 use crate::kinds::prelude::*;
 use crate::model::{SocketAddress, SocketRequest};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
-use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Time limit for a read-only API request.
@@ -116,7 +116,8 @@ impl Engine {
 
     /// Returns the containers or networks that match a filter. Stopped containers are included.
     pub(super) fn list(&self, system: &dyn ReadSystem, path: &str, filter: &str, value: &str) -> Result<Vec<Value>> {
-        let filters = percent_encode(&serde_json::json!({ filter: [value] }).to_string());
+        let filters = serde_json::json!({ filter: [value] }).to_string();
+        let filters = utf8_percent_encode(&filters, NON_ALPHANUMERIC);
         match self.get(system, &format!("{path}?all=true&filters={filters}"))? {
             Some(Value::Array(items)) => Ok(items),
             _ => Ok(Vec::new()),
@@ -259,13 +260,6 @@ fn parse_error_message(body: &str) -> String {
         .or(error["error"].as_str())
         .or(error["errorDetail"]["message"].as_str());
     message.unwrap_or(body).trim().to_owned()
-}
-
-fn percent_encode(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut encoded, byte| {
-        let _infallible = write!(encoded, "%{byte:02X}");
-        encoded
-    })
 }
 
 /// Returns the content of a JSON string, or `""` for any other JSON value.

@@ -389,6 +389,10 @@ impl Converge for SqlStatements {
         Ok(diff.into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        true
+    }
+
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         self.run(system)
     }

@@ -2,6 +2,7 @@ mod bare;
 
 use super::git_files::{Head, is_commit_id, read_head, read_origin};
 use crate::kinds::prelude::*;
+use crate::model::RunContext;
 use crate::words::url::Url;
 
 /// The Git reference that records the last commit that a run checked out. Without it, a commit that a force push has
@@ -10,6 +11,9 @@ const APPLIED_REFERENCE: &str = "refs/mesos-iac/applied";
 
 /// The Git reference that records the last fetched commit.
 const FETCHED_REFERENCE: &str = "refs/mesos-iac/fetched";
+
+/// Reference to the commit that is being checked out. While it exists, the work tree may be a mix of two commits.
+const UNFINISHED_REFERENCE: &str = "refs/mesos-iac/unfinished";
 
 /// Arguments of `git rev-list` that exclude all commits that came from the remote repository.
 const EXCLUDE_REMOTE_COMMITS: [&str; 4] = ["--not", "--remotes", "--tags", "--glob=refs/mesos-iac/*"];
@@ -517,6 +521,82 @@ impl GitCheckout {
         fetch(depth.as_deref(), &references.each_ref().map(String::as_str))
     }
 
+    /// Returns this checkout with the right to overwrite the work tree, if a run has left that tree half written.
+    fn to_repair(&self, system: &dyn ReadSystem) -> Result<Option<Self>> {
+        let query = ["rev-parse", "--quiet", "--verify", UNFINISHED_REFERENCE];
+        if system.is_simulated()
+            || !self.is_repository(system)?
+            || self.read_optional_git_output(system, &query)?.is_none()
+        {
+            return Ok(None);
+        }
+        let mut repair = self.clone();
+        repair.options.discards = true;
+        Ok(Some(repair))
+    }
+
+    fn remove_locks(&self, system: &dyn System, directory: &AbsPath) -> Result<()> {
+        let locks = ["find", directory.as_str(), "-type", "f", "-name", "*.lock", "-delete"];
+        self.tool.prepare_call(system, "find", &locks)?.run(system)
+    }
+
+    /// Removes the locks of a killed Git, and the files of a half-written commit.
+    fn clean_up(&self, system: &dyn System) -> Result<Option<Self>> {
+        if !self.is_repository(system)? {
+            return Ok(None);
+        }
+        let directory = self
+            .options
+            .git_directory
+            .clone()
+            .map_or_else(|| self.path.join(".git"), Ok)?;
+        self.remove_locks(system, &directory)?;
+
+        let repair = self.to_repair(system)?;
+        if repair.is_some() {
+            // A forced checkout deletes only the files that the index lists.
+            self.run_git(system, &["read-tree", UNFINISHED_REFERENCE])?;
+            if self.head(system)?.is_some() {
+                self.run_git(system, &["read-tree", "--reset", "-u", "HEAD"])?;
+            }
+        }
+        Ok(repair)
+    }
+
+    fn change_work_tree(&self, system: &dyn System, diff: &Diff) -> Result<()> {
+        if !self.is_repository(system)? {
+            self.tool.create_directory(system, &self.path)?;
+            if let Some(directory) = &self.options.git_directory {
+                self.tool.create_directory(system, directory)?;
+            }
+            let separate = self
+                .options
+                .git_directory
+                .iter()
+                .flat_map(|directory| ["--separate-git-dir", directory.as_str()]);
+            self.run_git(
+                system,
+                &["init", "--quiet"].into_iter().chain(separate).collect::<Vec<_>>(),
+            )?;
+        }
+        if diff.has("origin") {
+            let branches = "+refs/heads/*:refs/remotes/origin/*";
+            self.run_git(system, &["config", "--replace-all", "remote.origin.url", &self.url])?;
+            self.run_git(system, &["config", "--replace-all", "remote.origin.fetch", branches])?;
+        }
+        let updates = ["commit", "branch", "detached", "local changes"]
+            .iter()
+            .any(|property| diff.has(property))
+            || diff.has(Diff::UNFINISHED) && !self.options.clone_only;
+        if updates {
+            self.update(system)?;
+        }
+        if self.options.submodules && (updates || diff.has("submodules")) {
+            self.update_submodules(system)?;
+        }
+        Ok(())
+    }
+
     fn update(&self, system: &dyn System) -> Result<()> {
         let target = self.resolve_target(system)?;
         self.fetch(system, &target)?;
@@ -534,18 +614,30 @@ impl GitCheckout {
         } else {
             "--no-overwrite-ignore"
         };
+        let mut checkout = vec!["checkout", "--quiet", overwriting];
+        let start = format!("refs/remotes/origin/{}", target.branch.as_deref().unwrap_or_default());
         match &target.branch {
             Some(name) => {
                 self.remove_conflicting_references(system, &format!("refs/heads/{name}"))?;
-                let start = format!("refs/remotes/origin/{name}");
-                self.run_git(system, &["checkout", "--quiet", overwriting, "-B", name, &start, "--"])?;
+                checkout.extend(["-B", name, &start, "--"]);
             }
-            None => self.run_git(
-                system,
-                &["checkout", "--quiet", overwriting, "--detach", FETCHED_REFERENCE, "--"],
-            )?,
+            None => checkout.extend(["--detach", FETCHED_REFERENCE, "--"]),
         }
-        self.run_git(system, &["update-ref", APPLIED_REFERENCE, "HEAD"])
+
+        self.run_git(
+            system,
+            &["update-ref", UNFINISHED_REFERENCE, &format!("{FETCHED_REFERENCE}^0")],
+        )?;
+        system.sync_commands()?;
+        if let Err(error) = self.run_git(system, &checkout) {
+            // Git has refused to destroy a file, and touched nothing. The next run must refuse too.
+            if error.to_string().contains("Aborting") {
+                self.run_git(system, &["update-ref", "-d", UNFINISHED_REFERENCE])?;
+            }
+            return Err(error);
+        }
+        self.run_git(system, &["update-ref", APPLIED_REFERENCE, "HEAD"])?;
+        self.run_git(system, &["update-ref", "-d", UNFINISHED_REFERENCE])
     }
 
     fn update_submodules(&self, system: &dyn System) -> Result<()> {
@@ -711,40 +803,30 @@ impl Converge for GitCheckout {
         Ok(diff.into())
     }
 
+    fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
+        let repair = match run.is_unfinished() {
+            true => self.to_repair(system)?,
+            false => None,
+        };
+        repair.as_ref().unwrap_or(self).check(system)
+    }
+
+    fn repeats_unfinished(&self) -> bool {
+        true
+    }
+
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if self.options.bare {
+            if diff.has(Diff::UNFINISHED) && system.entry(&self.path.join("objects")?)?.is_some() {
+                self.remove_locks(system, &self.path)?;
+            }
             return self.apply_bare(system, diff);
         }
-        if !self.is_repository(system)? {
-            self.tool.create_directory(system, &self.path)?;
-            if let Some(directory) = &self.options.git_directory {
-                self.tool.create_directory(system, directory)?;
-            }
-            let separate = self
-                .options
-                .git_directory
-                .iter()
-                .flat_map(|directory| ["--separate-git-dir", directory.as_str()]);
-            self.run_git(
-                system,
-                &["init", "--quiet"].into_iter().chain(separate).collect::<Vec<_>>(),
-            )?;
-        }
-        if diff.has("origin") {
-            let branches = "+refs/heads/*:refs/remotes/origin/*";
-            self.run_git(system, &["config", "--replace-all", "remote.origin.url", &self.url])?;
-            self.run_git(system, &["config", "--replace-all", "remote.origin.fetch", branches])?;
-        }
-        let updates = ["commit", "branch", "detached", "local changes"]
-            .iter()
-            .any(|property| diff.has(property));
-        if updates {
-            self.update(system)?;
-        }
-        if self.options.submodules && (updates || diff.has("submodules")) {
-            self.update_submodules(system)?;
-        }
-        Ok(())
+        let repair = match diff.has(Diff::UNFINISHED) {
+            true => self.clean_up(system)?,
+            false => None,
+        };
+        repair.as_ref().unwrap_or(self).change_work_tree(system, diff)
     }
 
     fn is_noticed(&self, diff: &Diff) -> bool {

@@ -183,6 +183,13 @@ pub(super) struct DocumentSetting {
 }
 
 impl DocumentSetting {
+    /// Returns the key as a text that starts with those of its parents. Returns `None` if `other` has another format,
+    /// or if the key may be a position in a list, which other edits can shift.
+    pub(super) fn key_like(&self, other: &Self) -> Option<String> {
+        let is_position = |key: &String| key == "-" || key.parse::<usize>().is_ok();
+        (self.format == other.format && !self.keys.iter().any(is_position)).then(|| self.keys.join("\0") + "\0")
+    }
+
     /// Fails if the document has the key only with other nesting, such as `a.b: 1` for `a: {b: 1}`. Some programs read
     /// both as one setting, and others do not.
     fn reject_other_spelling(&self, text: &str) -> Result<()> {

@@ -384,6 +384,9 @@ impl Edit {
     /// Applies all `edits` of one file to sample content, to find two that contradict each other. Returns the index of
     /// the earlier edit and the index of the later edit that undoes it.
     pub(crate) fn find_contradiction(edits: &[&Self]) -> Option<(usize, usize)> {
+        if Self::have_separate_keys(edits) {
+            return None;
+        }
         let samples: Vec<_> = edits.iter().map(|edit| edit.sample_content()).collect();
         let changes = |index: usize, lines: &mut Lines<'_>| {
             let changed = edits[index].apply_rule(lines, samples[index].as_deref());
@@ -409,6 +412,24 @@ impl Edit {
             *index > undone && changes(undone, &mut start.clone())
         })?;
         Some((undone, undoing))
+    }
+
+    /// Returns whether all edits change different keys of one format, so that none can undo another.
+    fn have_separate_keys(edits: &[&Self]) -> bool {
+        let mut keys = Vec::new();
+        for edit in edits {
+            match (&edit.rule, edits.first().map(|first| &first.rule)) {
+                (Rule::Host(names), Some(Rule::Host(_))) => keys.extend(names.keys()),
+                (Rule::Document(setting), Some(Rule::Document(first))) => match setting.key_like(first) {
+                    Some(key) => keys.push(key),
+                    None => return false,
+                },
+                _ => return false,
+            }
+        }
+
+        keys.sort_unstable();
+        keys.windows(2).all(|pair| !pair[1].starts_with(&pair[0]))
     }
 }
 

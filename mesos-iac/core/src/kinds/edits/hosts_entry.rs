@@ -101,6 +101,11 @@ impl Declare for HostsEntryBuilder {
 pub(super) struct HostNames(Vec<String>);
 
 impl HostNames {
+    /// Returns the names as keys, of which none starts with another.
+    pub(super) fn keys(&self) -> impl Iterator<Item = String> {
+        self.0.iter().map(|name| name.to_ascii_lowercase() + "\0")
+    }
+
     /// Moves or inserts the name before the first alias in `fields`. Resolvers take the first name as the canonical
     /// one.
     fn with_name_before_aliases(&self, fields: &[u8]) -> Vec<u8> {

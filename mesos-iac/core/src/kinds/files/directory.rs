@@ -90,7 +90,7 @@ pub struct DirectoryBuilder {
     #[param(method = replace_existing)]
     replace: bool,
     /// Makes `.absent()` remove the directory with all its content. A plan shows the number of files and their size.
-    /// The files cannot be restored, even with `--confirm`. Links are removed, not followed. If the directory contains
+    /// Not even a revert restores the files. Links are removed, not followed. If the directory contains
     /// a mount point, the resource fails and removes nothing. System directories and shared directories cannot be
     /// removed recursively or made exclusive.
     recursive: bool,

@@ -88,7 +88,7 @@ pub struct FileBuilder {
     #[param(method = backups(limit))]
     backups: Option<u16>,
     /// Makes the file immutable, as `chattr +i` does. mesos-iac temporarily clears the flag to change or remove the
-    /// file. `--confirm` cannot revert changes to an immutable file. Sandboxes ignore this option.
+    /// file. A run cannot revert changes to an immutable file. Sandboxes ignore this option.
     immutable: bool,
     deferred_error: DeferredError,
 }

@@ -25,7 +25,7 @@ use crate::words::ModeChange;
 ///
 /// Mount points, devices, sockets and pipes are skipped. System directories such as `/etc` and `/var/lib` are rejected.
 /// A plan shows the number of entries that differ. The old attributes are not saved, so neither `--prune` nor a revert
-/// by `--confirm` restores them.
+/// of the run restores them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource, Builder)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.recursive-permissions", key = path)]

@@ -3,7 +3,7 @@
 use crate::kinds::prelude::*;
 
 /// A command that restores the earlier state of a running firewall. Definitions never declare this resource.
-/// `apply --confirm` records it, to run it if the changes must be reverted.
+/// A run records it, to run it if the changes must be reverted.
 #[derive(Debug, Clone, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
 #[resource(kind = "core.firewall", key = name)]

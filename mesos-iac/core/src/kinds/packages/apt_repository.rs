@@ -377,6 +377,10 @@ impl Converge for AptRepository {
         Ok(diff.into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        self.present
+    }
+
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.present {
             return self.apply_files(system, diff);

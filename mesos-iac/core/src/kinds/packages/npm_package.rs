@@ -193,6 +193,10 @@ impl Converge for NpmPackage {
         Ok(diff.into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        true
+    }
+
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         let prefix = AbsPath::new(&self.prefix)?;
         self.tool.create_directory(system, &prefix)?;

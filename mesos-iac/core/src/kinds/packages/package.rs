@@ -51,6 +51,9 @@ struct Options {
     file: Option<AbsPath>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     source: Option<String>,
+    /// True if pruning installs the removed package again, and starts its service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    returns: bool,
 }
 
 impl Options {
@@ -232,6 +235,13 @@ impl PackageBuilder {
         self
     }
 
+    /// Removes the package while another one does its job. If a run has removed it, `--prune` installs it again, and
+    /// starts the service of the same name.
+    pub const fn replaced(mut self) -> Self {
+        self.options.returns = true;
+        self.absent()
+    }
+
     /// Ensures that neither the package nor its configuration files are installed. Only for apt.
     ///
     /// Some packages also delete their data when they are purged.
@@ -249,6 +259,7 @@ impl PackageBuilder {
             held,
             file,
             source,
+            ..
         } = &self.options;
         let absent = (!self.present, if *purge { "purged()" } else { "absent()" });
         let (version, from_file) = ((self.version.is_some(), "version(…)"), (file.is_some(), "from_file(…)"));
@@ -514,6 +525,7 @@ impl Converge for Package {
                 held: merge.either("held", &one.held, &two.held),
                 file: merge.either("file", &one.file, &two.file),
                 source: merge.either("repository", &one.source, &two.source),
+                returns: one.returns && two.returns,
             },
             names: by_family(),
             versions: by_family(),
@@ -570,7 +582,12 @@ impl Converge for Package {
         let mut options = PackageOptions::default();
         self.add_options_to(&mut options);
         match self.work(diff) {
-            Work::Install(request) => system.install_packages_with(&[request], &options)?,
+            Work::Install(request) => {
+                system.install_packages_with(&[request], &options)?;
+                if self.options.returns && !system.is_simulated() {
+                    system.control_unit(&full_unit_name(&self.name), crate::model::UnitAction::Start)?;
+                }
+            }
             Work::Remove(name) => system.remove_packages_with(&[name], &options)?,
             Work::Alone | Work::Beside => {
                 if diff.has(MARK_PROPERTY) {
@@ -613,15 +630,20 @@ impl Converge for Package {
         Ok(Some(installed.unwrap_or_else(|| "absent".to_owned())))
     }
 
+    fn creates(&self, _: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        Ok(self.options.returns || diff.changes.first().is_some_and(|change| change.from == Shown::Absent))
+    }
+
     fn inverse(&self) -> Option<Box<dyn Resource>> {
-        self.present.then(|| {
+        (self.present || self.options.returns).then(|| {
             Box::new(Self {
                 name: self.name.clone(),
-                present: false,
+                present: !self.present,
                 version: None,
                 provides: Vec::new(),
                 options: Options {
                     held: self.options.held.map(|_| false),
+                    returns: self.options.returns,
                     ..Options::default()
                 },
             }) as _

@@ -425,8 +425,27 @@ impl PipPackage {
             let words = [&self.python, "-m", "venv", path.as_str()];
             self.tool.prepare_call(system, "python -m venv", &words)?.run(system)?;
         }
+        // pip takes a package for installed as soon as its metadata exists, but writes `INSTALLER` only at the end.
+        // Reinstalling the dependencies instead would upgrade them, against the versions of other resources.
+        if diff.has(Diff::UNFINISHED) {
+            if let Some(path) = &self.virtualenv {
+                let script =
+                    r#"for d in "$0"/lib/*/site-packages/*.dist-info; do [ -e "$d/INSTALLER" ] || rm -rf "$d"; done"#;
+                self.tool
+                    .prepare_call(system, "sh", &["sh", "-c", script, path.as_str()])?
+                    .run(system)?;
+            }
+            if self.virtualenv.is_some() || diff.changes.len() == 1 {
+                self.run_pip(system, diff, &["--force-reinstall", "--no-deps"])?;
+            }
+        }
+        self.run_pip(system, diff, &[])
+    }
+
+    fn run_pip(&self, system: &dyn System, diff: &Diff, options: &[&str]) -> Result<()> {
         let mut words = vec!["-m", "pip", "install", "--quiet"];
         words.extend(self.index_options());
+        words.extend(options);
         let Some(path) = &self.requirements else {
             let extras = if self.extras.is_empty() {
                 String::new()
@@ -543,6 +562,10 @@ impl Converge for PipPackage {
             }
         }
         Ok(diff.into())
+    }
+
+    fn repeats_unfinished(&self) -> bool {
+        true
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {

@@ -284,6 +284,10 @@ impl Converge for YumRepository {
         Ok(diff.into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        self.present
+    }
+
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         if !self.present {
             return self

@@ -143,6 +143,10 @@ impl Converge for Tmpfiles {
         Ok(diff.into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        true
+    }
+
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         create_parents(system, self.file.path())?;
         multi_file::revert_on_error(std::iter::once(&self.file), system, || {

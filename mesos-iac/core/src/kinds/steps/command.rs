@@ -2,6 +2,7 @@ use super::guard::{Argument, CommandInputSources, CommandInputs, Guard, IntoGuar
 use super::verdicts::{MAX_JUDGED_BYTES, Verdicts};
 use crate::kinds::prelude::*;
 use crate::model::Rerun;
+use crate::model::Sha256Digest;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -540,6 +541,30 @@ impl Converge for Command {
         Ok(diff.into())
     }
 
+    /// The remains of an attempt can satisfy `creates` and `unless`. But `only_if` may forbid the command.
+    fn check_in_run(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Result<Check> {
+        match &self.only_if {
+            Some(guard) if run.is_unfinished() && !self.only_if_private.run_guard(guard, system)? => {
+                Err(Error::message(
+                    "the command failed or was cut off, and `.only_if(…)` now prevents it; finish or undo its work, and run \
+                 `forget` for it",
+                ))
+            }
+            _ => self.check(system),
+        }
+    }
+
+    /// A corrected command often has a new key, but the same guard.
+    fn marker(&self) -> Option<String> {
+        let guard = self.unless.as_ref().or(self.only_if.as_ref());
+        let of_guard = guard.map(|guard| Sha256Digest::of(guard.invocation.command.to_string().as_bytes()).to_string());
+        self.creates.as_ref().map(ToString::to_string).or(of_guard)
+    }
+
+    fn repeats_unfinished(&self) -> bool {
+        self.creates.is_some() || self.has_guard_command()
+    }
+
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         self.run(system).map(drop)
     }
@@ -577,7 +602,7 @@ impl Converge for Command {
     }
 
     fn satisfies(&self, diff: &Diff, action: RefreshAction) -> bool {
-        diff.has("runs") && action == RefreshAction::Rerun
+        (diff.has("runs") || diff.has(Diff::UNFINISHED)) && action == RefreshAction::Rerun
     }
 
     fn programs(&self) -> Vec<&str> {

@@ -467,6 +467,10 @@ impl Converge for HttpRequest {
         Ok(diff.into())
     }
 
+    fn repeats_unfinished(&self) -> bool {
+        matches!(self.purpose, Purpose::Change)
+    }
+
     fn apply(&self, system: &dyn System, _: &Diff) -> Result<()> {
         self.request.send_change(system)?;
         match self.purpose {

@@ -68,7 +68,7 @@ pub struct PrivateKeyBuilder {
 ///
 /// An existing file is never replaced. The resource fails if the file is not a key, or if an algorithm is declared and
 /// the key uses a different one. To rotate a key, rename the old file or declare another path. Neither `--prune` nor a
-/// revert by `--confirm` removes the key.
+/// revert of the run removes the key.
 #[reference]
 pub fn private_key(path: impl Into<String>) -> PrivateKeyBuilder {
     let path = path.into();
@@ -195,7 +195,7 @@ impl Converge for PrivateKey {
         generated::set_attributes(&self.file, system)
     }
 
-    /// Returns `true`, so that `--confirm` never reverts a change to the key. A revert would either need a saved copy
+    /// Returns `true`, so that a run never reverts a change to the key. A revert would either need a saved copy
     /// of the private key, or delete a new key that is already in use.
     fn lasts(&self) -> bool {
         true

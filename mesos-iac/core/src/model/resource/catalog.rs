@@ -66,6 +66,39 @@ impl Entry {
             || resource.is::<SurveyRules>()
     }
 
+    /// Creates an entry for a resource that the definition does not declare.
+    pub(crate) fn unmanaged(resource: Box<dyn Resource>) -> Result<Self, crate::words::NameError> {
+        Ok(Self {
+            id: resource.id()?,
+            resource,
+            after: Vec::new(),
+            refresh_on: Vec::new(),
+            retry: None,
+        })
+    }
+
+    /// Returns the name under which the ledger lists a change of this resource until the change succeeds. Returns
+    /// `None` if the check alone shows what remains to be done.
+    pub(crate) fn unfinished_mark(&self) -> Option<String> {
+        let behavior = self.resource.behavior();
+        let mark = || format!("{}\0{}", self.id, behavior.marker().unwrap_or_default());
+        behavior.repeats_unfinished().then(mark)
+    }
+
+    /// Returns the `marks` that make this resource unfinished: its own, and those of former resources with its marker.
+    pub(crate) fn marks_among(&self, marks: &BTreeSet<String>, catalog: &Catalog) -> Vec<String> {
+        let Some(own) = marks.first().and_then(|_| self.unfinished_mark()) else {
+            return Vec::new();
+        };
+        let is_inherited = |(id, marker): (&str, &str)| {
+            !marker.is_empty()
+                && own.strip_suffix(marker).is_some_and(|rest| rest.ends_with('\0'))
+                && catalog.entries.iter().all(|entry| entry.id.to_string() != id)
+        };
+        let applies = |mark: &&String| **mark == own || mark.rsplit_once('\0').is_some_and(is_inherited);
+        marks.iter().filter(applies).cloned().collect()
+    }
+
     /// Returns the paths that the resource writes or edits when it applies `diff`.
     pub(crate) fn changed_paths(&self, diff: &Diff) -> Vec<AbsPath> {
         let behavior = self.resource.behavior();
@@ -97,8 +130,24 @@ impl Entry {
         let mut text = Vec::new();
         write_sorted_json(&json, &mut text).ok()?;
         let digest = crate::model::hex(&Sha256::digest(text));
+        Self::add_secrets_to_digest(digest, &json, system, key)
+    }
+
+    /// Returns whether the values of the resource's secrets are those of an earlier [`Self::digest_with_secrets`].
+    pub(crate) fn has_secrets_of(&self, earlier: &str, system: &dyn ReadSystem, key: &[u8]) -> bool {
+        let digest = earlier.split(':').next().unwrap_or_default().to_owned();
+        serde_json::to_value(&self.resource)
+            .is_ok_and(|json| Self::add_secrets_to_digest(digest, &json, system, key).as_deref() == Some(earlier))
+    }
+
+    fn add_secrets_to_digest(
+        digest: String,
+        json: &serde_json::Value,
+        system: &dyn ReadSystem,
+        key: &[u8],
+    ) -> Option<String> {
         let mut secrets = BTreeSet::new();
-        collect_secrets(&json, &mut secrets);
+        collect_secrets(json, &mut secrets);
         if secrets.is_empty() {
             return Some(digest);
         }

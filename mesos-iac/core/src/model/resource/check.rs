@@ -141,6 +141,9 @@ impl<T: Into<Self>> From<Option<T>> for Shown {
 }
 
 impl Diff {
+    /// Last property of a change that repeats one that failed or was cut off.
+    pub const UNFINISHED: &'static str = "unfinished";
+
     /// Compares a single text property. The diff is empty if `current` is the desired text.
     #[must_use]
     pub fn of(property: &str, current: Option<&str>, desired: &str) -> Self {

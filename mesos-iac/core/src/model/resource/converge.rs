@@ -99,6 +99,20 @@ pub trait Converge {
     /// The change failed. The steps that were already completed are not undone.
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()>;
 
+    /// Returns whether a change that failed or was cut off is repeated, even if `check` then finds no difference. The
+    /// diff of the repetition has the property [`Diff::UNFINISHED`]. The default for a custom kind is `true`, because a
+    /// check often reads only a marker. Return `false` if `check` reads everything that `apply` changes.
+    fn repeats_unfinished(&self) -> bool {
+        let library = std::any::type_name::<Self>().split("::").next();
+        !library.is_some_and(crate::model::registry::is_own_library)
+    }
+
+    /// Returns what `check` takes as proof of a finished change, if that outlasts a change of the resource's key.
+    #[doc(hidden)]
+    fn marker(&self) -> Option<String> {
+        None
+    }
+
     /// Calls [`Self::apply`], and returns whether that changed anything. Only a command can tell afterwards.
     #[doc(hidden)]
     fn apply_and_report(&self, system: &dyn System, diff: &Diff) -> Result<bool> {
@@ -256,13 +270,13 @@ pub trait Converge {
     }
 
     /// Returns the paths that the change modifies but that the resource does not own, in order of modification.
-    /// `apply --confirm` saves these paths before the change, so that a revert can restore them.
+    /// A run saves these paths before the change, so that a revert can restore them.
     fn touches(&self, diff: &Diff) -> Vec<AbsPath> {
         let _ = diff;
         Vec::new()
     }
 
-    /// Returns extra steps for reverting a change under `apply --confirm`. By default, a revert restores only the
+    /// Returns extra steps for reverting a change. By default, a revert restores only the
     /// objects that the resource owns and the paths from [`Converge::touches`]. Implement this method if the paths must
     /// be looked up on the host, or if a reload must follow the revert.
     fn revert(&self) -> Option<&dyn crate::model::Revert> {

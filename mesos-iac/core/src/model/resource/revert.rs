@@ -2,7 +2,7 @@ use crate::model::{ReadSystem, Resource, Result};
 use crate::words::AbsPath;
 
 /// Extra steps for reverting the change of a resource; see [`Converge::revert`](crate::model::Converge::revert).
-/// `apply --confirm` calls both methods before it makes the change.
+/// A run calls both methods before it makes the change.
 pub trait Revert {
     /// Returns the paths to save before the change, in order of modification. Links are resolved.
     ///

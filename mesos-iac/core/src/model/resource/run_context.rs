@@ -1,5 +1,5 @@
 use crate::kinds::File;
-use crate::model::{Catalog, Effect, RefreshAction};
+use crate::model::{Catalog, Check, Converge, Diff, Effect, ReadSystem, RefreshAction, Result};
 use crate::model::{Entry, Ledger};
 use crate::words::AbsPath;
 use std::collections::HashSet;
@@ -43,11 +43,37 @@ impl ManagedObjects {
 pub struct RunContext<'r> {
     managed: &'r ManagedObjects,
     refresh: Option<RefreshAction>,
+    is_unfinished: bool,
 }
 
 impl<'r> RunContext<'r> {
     pub(crate) const fn new(managed: &'r ManagedObjects, refresh: Option<RefreshAction>) -> Self {
-        Self { managed, refresh }
+        Self {
+            managed,
+            refresh,
+            is_unfinished: false,
+        }
+    }
+
+    pub(crate) const fn with_unfinished(self, is_unfinished: bool) -> Self {
+        Self { is_unfinished, ..self }
+    }
+
+    /// Returns whether the last change of this resource failed or was cut off; see [`Converge::repeats_unfinished`].
+    #[must_use]
+    pub const fn is_unfinished(&self) -> bool {
+        self.is_unfinished
+    }
+
+    /// Checks a resource. An unfinished change always makes a difference.
+    pub(crate) fn check(&self, resource: &dyn Converge, system: &dyn ReadSystem) -> Result<Check> {
+        let mut diff = match resource.check_in_run(system, self)? {
+            checked if !self.is_unfinished => return Ok(checked),
+            Check::NoChange => Diff::new(),
+            Check::Change(diff) => diff,
+        };
+        diff.push(Diff::UNFINISHED, true, false);
+        Ok(Check::Change(diff))
     }
 
     /// Returns whether any resource of the host manages `part`, such as a path or a unit.

@@ -62,7 +62,7 @@ pub struct SafeguardBuilder {
 /// let is_unused = r#"! grep -s '^replica' /etc/shop.conf || { echo 'the role would drop the replicas'; exit 1; }"#;
 /// cx.add(safeguard("shop-replicas").script(is_unused).only_on_takeover().before(config));
 /// cx.add(safeguard("shop-port").command(["shopctl", "require-port", "8080"]).after(shop));
-/// cx.add(safeguard("shop-restart").restores_files().before(shop));
+/// cx.add(safeguard("shop-syntax").command(["shopctl", "check"]).tests_files().before(shop));
 /// # }
 /// ```
 ///
@@ -129,10 +129,9 @@ impl SafeguardBuilder {
         self
     }
 
-    /// Keeps the services in `.before(…)` running. If the restart or reload of a service that ran before fails, the run
-    /// restores the files that triggered it, and starts the service again. The command, if any, tests the new files
-    /// before the restart or reload.
-    pub const fn restores_files(mut self) -> Self {
+    /// Runs the command before each restart or reload of the services in `.before(…)`. If it fails, the run restores the
+    /// files that triggered the restart or reload, and the service keeps running without an interruption.
+    pub const fn tests_files(mut self) -> Self {
         self.safeguard.occasion = Occasion::Refresh;
         self
     }
@@ -169,8 +168,8 @@ impl Declare for SafeguardBuilder {
 impl Safeguard {
     /// Returns what the safeguard lacks to have an effect.
     pub(crate) fn find_missing_part(&self, has_links: bool) -> Option<&'static str> {
-        if self.probe.is_none() && self.occasion != Occasion::Refresh && !self.keeps_dependencies {
-            return Some("`.command(…)`, `.script(…)`, `.restores_files()` or `.keeps_dependencies()`");
+        if self.probe.is_none() && !self.keeps_dependencies {
+            return Some("`.command(…)`, `.script(…)` or `.keeps_dependencies()`");
         }
         (!has_links).then_some("`.before(…)` or `.after(…)`")
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// Size limit in bytes of an observed value.
 pub(crate) const MAX_VALUE_BYTES: usize = 1024 * 1024;
 
-/// The phase of a run: planning a catalog or applying it. With a saved plan or `--confirm`, the `apply` command goes
+/// The phase of a run: planning a catalog or applying it. With a saved plan, the `apply` command goes
 /// through both phases.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Phase {
@@ -67,7 +67,7 @@ pub(crate) struct RunExtras {
     pub(crate) plans_first: bool,
     /// True if the run applies a catalog that contains a reboot.
     pub(crate) may_reboot: bool,
-    /// True with `--revert-failed`.
+    /// True if the host reverts a failed turn.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) reverts_failed_turns: bool,
     /// True if the host plans without its secrets.
@@ -189,6 +189,10 @@ pub(crate) trait Uplink: Send + Sync {
     fn send(&self, message: HostMessage);
     /// Returns whether the run was stopped or the controller disconnected.
     fn is_stopped(&self) -> bool;
+    /// Returns whether no further message can arrive.
+    fn is_disconnected(&self) -> bool {
+        self.is_stopped()
+    }
     /// Returns whether the controller can reboot the host.
     fn can_reboot(&self) -> bool {
         false
@@ -308,13 +312,18 @@ impl Exchange {
         drop(self.block_until(|state| !state.is_yielding));
     }
 
-    /// Asks the controller to open a new connection to this host, and blocks until the controller answers. Returns an
-    /// error message if the connection failed.
-    pub(crate) fn test_connection(&self) -> Result<(), String> {
+    /// Asks the controller to log in to this host over a new connection.
+    pub(crate) fn request_login(&self) {
         self.send(HostMessage::TestConnection);
-        let tested = self.block_until(|state| state.connection_test.is_some());
-        let result = tested.map_err(|error| error.to_string())?.connection_test.take();
-        result.unwrap_or(Ok(()))
+    }
+
+    /// Blocks until the controller answers [`Self::request_login`], even if the run is stopped.
+    pub(crate) fn await_login(&self) -> Result<Result<(), String>, WaitError> {
+        let mut state = self.block_unless(
+            |uplink| uplink.is_disconnected(),
+            |state| state.connection_test.is_some(),
+        )?;
+        Ok(state.connection_test.take().unwrap_or(Ok(())))
     }
 
     pub(crate) fn can_reboot(&self) -> bool {
@@ -387,11 +396,19 @@ impl Exchange {
     }
 
     fn block_until(&self, is_done: impl Fn(&MessageState) -> bool) -> Result<MutexGuard<'_, MessageState>, WaitError> {
+        self.block_unless(|uplink| uplink.is_stopped(), is_done)
+    }
+
+    fn block_unless(
+        &self,
+        is_over: fn(&dyn Uplink) -> bool,
+        is_done: impl Fn(&MessageState) -> bool,
+    ) -> Result<MutexGuard<'_, MessageState>, WaitError> {
         // Check for a stop request at this interval, because stopping only sets a flag and does not wake this thread.
         const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
         let uplink = self.0.uplink.as_ref().ok_or(WaitError::Alone)?;
         let mut state = self.lock();
-        while !uplink.is_stopped() {
+        while !is_over(&**uplink) {
             if is_done(&state) {
                 return Ok(state);
             }

@@ -18,6 +18,8 @@ pub struct Ledger {
     pub owned: BTreeMap<ResourceId, OwnedResource>,
     /// The pending refreshes, keyed by the resource to refresh.
     pub owed: BTreeMap<ResourceId, OwedRefresh>,
+    /// The marks of the changes that failed or were cut off. A mark outlasts its resource, which may be declared again.
+    pub unfinished: BTreeSet<String>,
     /// The parts of the stored ledger that could not be read. This field is not written to disk.
     pub damage: Damage,
 }
@@ -233,6 +235,8 @@ impl Ledger {
             LedgerRecord::Forgotten { id } => {
                 self.owned.remove(id);
             }
+            LedgerRecord::Unfinished(mark) => drop(self.unfinished.insert(mark.clone())),
+            LedgerRecord::Finished(mark) => drop(self.unfinished.remove(mark)),
         }
     }
 
@@ -271,6 +275,8 @@ impl Ledger {
                 .get(id)
                 .is_some_and(|owned| owned.desired.as_ref() == Some(desired) && owned.place == *place),
             LedgerRecord::Forgotten { id } => !self.owned.contains_key(id),
+            LedgerRecord::Unfinished(mark) => self.unfinished.contains(mark),
+            LedgerRecord::Finished(mark) => !self.unfinished.contains(mark),
         }
     }
 
@@ -352,6 +358,10 @@ pub enum LedgerRecord {
         /// The resource.
         id: ResourceId,
     },
+    /// A change with this mark is about to start. It is repeated until it succeeds.
+    Unfinished(String),
+    /// The change with this mark has succeeded.
+    Finished(String),
 }
 
 /// A change that causes a refresh.

@@ -1,5 +1,6 @@
 //! The records that runs store, and the messages that coordinate hosts.
 
+mod control;
 mod damage;
 pub(crate) mod exchange;
 mod ledger;
@@ -8,6 +9,7 @@ mod safeguards;
 pub(crate) mod turns;
 pub(crate) mod updates;
 
+pub use control::Control;
 pub use damage::Damage;
 pub use ledger::{
     ChangeCause, Inverse, Ledger, LedgerRecord, Orphan, OwedRefresh, OwnedResource, Ownership, RefreshCause,

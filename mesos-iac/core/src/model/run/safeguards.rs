@@ -74,11 +74,10 @@ impl<'c> Safeguards<'c> {
         due.filter_map(|safeguard| safeguard.find_objection(system)).collect()
     }
 
-    /// Returns the safeguards that restore the files of a service.
-    pub(crate) fn restoring(&self, id: &ResourceId) -> Vec<&'c Safeguard> {
-        let restores =
-            |safeguard: &&Safeguard| safeguard.occasion == Occasion::Refresh && safeguard.before.contains(id);
-        self.all.iter().copied().filter(restores).collect()
+    /// Returns the safeguards that test the files of a service before its refresh.
+    pub(crate) fn of_refresh(&self, id: &ResourceId) -> Vec<&'c Safeguard> {
+        let tests = |safeguard: &&Safeguard| safeguard.occasion == Occasion::Refresh && safeguard.before.contains(id);
+        self.all.iter().copied().filter(tests).collect()
     }
 
     pub(crate) const fn is_empty(&self) -> bool {

@@ -71,7 +71,7 @@ impl FactsFile {
     }
 
     fn read(&self, cluster: &str) -> std::result::Result<Stored<Hosts>, String> {
-        let text = match std::fs::read_to_string(&self.path) {
+        let text = match crate::text::read_text(&self.path) {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
                 return Ok(Stored {
                     format: FORMAT,
@@ -81,16 +81,15 @@ impl FactsFile {
             }
             text => text.map_err(|error| error.to_string())?,
         };
-        let text = text.trim_start_matches('\u{feff}');
         let invalid = |error| format!("{error}; restore the file, or delete it and run `facts --save`");
-        let head: Stored<serde::de::IgnoredAny> = serde_json::from_str(text).map_err(invalid)?;
+        let head: Stored<serde::de::IgnoredAny> = serde_json::from_str(&text).map_err(invalid)?;
         if head.format != FORMAT {
             return Err(format!(
                 "unknown format {}: expected {FORMAT}; upgrade mesos-iac",
                 head.format
             ));
         }
-        serde_json::from_str(text).map_err(invalid)
+        serde_json::from_str(&text).map_err(invalid)
     }
 
     /// Replaces the file atomically.

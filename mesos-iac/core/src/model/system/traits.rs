@@ -873,6 +873,12 @@ pub trait System: ReadSystem {
         self.control_unit(name, action)
     }
 
+    /// Returns the number of starts, restarts and reloads that have reached their watch.
+    #[doc(hidden)]
+    fn count_watches(&self) -> usize {
+        0
+    }
+
     /// Watches a running unit that other changes may have disturbed. They began at `since`, and the last one was made
     /// `ago`. `time` is the declared time of the unit's watches.
     #[doc(hidden)]
@@ -1004,7 +1010,7 @@ pub trait System: ReadSystem {
     /// The process can't be started, or this system doesn't support automatic reverts.
     fn start_guard(&self) -> Result<()> {
         Err(SystemError::Unsupported {
-            what: "`apply --confirm`".into(),
+            what: "the revert of a run".into(),
             why: "it needs a running systemd".into(),
         })
     }

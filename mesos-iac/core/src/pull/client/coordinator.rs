@@ -15,8 +15,6 @@ pub(super) struct SoloCoordinator {
     status: Option<TurnStatus>,
     pub(super) denied: BTreeSet<usize>,
     pub(super) wants_reboot: bool,
-    /// Reason why a turn could not be confirmed.
-    pub(super) lockout: Option<String>,
 }
 
 impl SoloCoordinator {
@@ -45,11 +43,7 @@ impl SoloCoordinator {
             HostMessage::Suspended(_) => self.wants_reboot = true,
             HostMessage::Yield => return Some(CoordinatorMessage::Resume),
             HostMessage::Detach => return Some(CoordinatorMessage::Detached),
-            HostMessage::TestConnection => {
-                let result = reach_store();
-                self.lockout = result.clone().err();
-                return Some(CoordinatorMessage::ConnectionTested(result));
-            }
+            HostMessage::TestConnection => return Some(CoordinatorMessage::ConnectionTested(reach_store())),
             HostMessage::Waiting { .. } => {
                 return Some(match self.status.take() {
                     Some(status) => CoordinatorMessage::Turn(self.decide(&status)),

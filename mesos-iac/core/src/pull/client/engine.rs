@@ -50,6 +50,8 @@ pub(super) struct RunRequest {
 
 #[derive(Default)]
 pub(super) struct RunOutcome {
+    /// Reason why the host has reverted the run.
+    pub(super) reverted: Option<String>,
     pub(super) plan: Plan,
     /// First error, with its secrets redacted.
     pub(super) failure: Option<String>,
@@ -287,6 +289,7 @@ impl RunOutcome {
             }) => {
                 failure = Some(format!("turn of {role}: {reason}"));
             }
+            Event::RunReverted { reason, .. } => self.reverted = Some(reason),
             Event::Damaged(reason) => failure = Some(reason),
             _ => {}
         }

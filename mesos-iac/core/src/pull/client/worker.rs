@@ -10,7 +10,7 @@ use super::{Result, is_outage};
 use crate::agent::{Confirm, Mode, Refusal, blobs, check_hello};
 use crate::collect::CollectTree as _;
 use crate::converge::is_drain_in_place;
-use crate::model::{Catalog, ChangeCause, Entry, Step, UsedFacts, hex, short_role_name};
+use crate::model::{Catalog, ChangeCause, Entry, Step, UsedFacts, short_role_name};
 use crate::plan::{Certainty, Plan, Planned};
 use crate::pull::format::{Digest, FAILED_PUSH, Mark, NO_DRIFT_CHECK, ObjectKind, Progress, Push, resource_mark};
 use crate::state::history::{self, HistoryDirectory, RunOrigin, RunResult};
@@ -174,7 +174,7 @@ impl Worker<'_> {
         let state = &self.client.directory.state;
         // A killed run is not confirmed afterwards: its files may lock the host out only at a later reload.
         if self.is_armed() && self.undo.is_waited_for()? {
-            return Err(Busy("the confirmation or the revert of an earlier run").into());
+            return Err(Busy("the revert of an earlier run").into());
         }
         // Agents of earlier releases know only this lock. Its file is missing before the first run.
         let hold = Hold::take(state);
@@ -353,9 +353,9 @@ impl Worker<'_> {
         let is_offline = || is_first_run && attempt.starts > 0 && !self.is_armed() && reach_store().is_err();
         let confirm = Confirm {
             within,
-            token: hex(&crate::random::bytes::<16>()?),
+            logins: Vec::new(),
         };
-        let confirm = (!self.engine.body.extras.may_reboot && !is_offline()).then_some(confirm);
+        let confirm = (!is_offline()).then_some(confirm);
         // A later try, and its continuation after a reboot, must not reopen the uploaded record of the release.
         let origin = match is_first_run && (attempt.has_turn || attempt.reboots == 0) {
             true => attempt.origin.clone(),
@@ -369,7 +369,7 @@ impl Worker<'_> {
             |entry: &Entry| deferred.contains(&entry.id) && !entry.is_reboot() && !entry.is_anchor();
         let outcome = self.apply(RunRequest {
             origin: Some(origin),
-            confirm: confirm.clone(),
+            confirm,
             only: self.select_except(|entry| deferred.contains(&entry.id)),
             deferred: deferred.clone(),
             has_turn: attempt.has_turn,
@@ -380,12 +380,8 @@ impl Worker<'_> {
         if outcome.coordinator.wants_reboot {
             return Ok((Progress::Running, None));
         }
-        if let Some(confirm) = confirm.filter(|_| self.is_armed()) {
-            let reached = outcome.coordinator.lockout.clone().map_or_else(reach_store, Err);
-            if let Err(reason) = reached.and_then(|()| self.confirm(&confirm)) {
-                let reason = format!("cannot reach the store within {within} after the changes: {reason}");
-                return Ok((Progress::Reverted(cut_message(reason)), None));
-            }
+        if let Some(reason) = outcome.reverted.clone() {
+            return Ok((Progress::Reverted(cut_message(reason)), None));
         }
         let plan = self.plan().ok();
         let failure = self.find_failure(attempt, outcome, plan.as_ref());
@@ -412,24 +408,6 @@ impl Worker<'_> {
         }
         records.retain(|record| !record.resources.is_empty());
         Ok(self.pushes.replace(&records)?)
-    }
-
-    fn confirm(&self, confirm: &Confirm) -> std::result::Result<(), String> {
-        // The guard takes the lock of the host for a moment when the run ends.
-        retry(Duration::from_secs(5), || {
-            // After a confirmed turn, the token would also pass if the rest of the run has been reverted.
-            if !self.is_armed() {
-                return Err(StateError::NotWaiting.to_string());
-            }
-            let request = RunRequest {
-                confirm: Some(confirm.clone()),
-                ..RunRequest::default()
-            };
-            self.engine
-                .run(&self.catalog, Mode::Confirm, request)
-                .map(drop)
-                .map_err(|error| error.to_string())
-        })
     }
 
     /// Returns the reason why a release is not applied. `plan` has the remaining differences.

@@ -44,8 +44,8 @@ impl PrivateKey {
 
     /// Parses the result of [`Self::expose`], with any white space or byte order mark that an editor has added.
     pub(crate) fn parse(text: &[u8]) -> Result<Self, FormatError> {
-        let text = String::from_utf8_lossy(text);
-        let digits = text.trim_start_matches('\u{feff}').trim().strip_prefix(PRIVATE_PREFIX);
+        let text = crate::text::decode_text(text).unwrap_or_default();
+        let digits = text.trim().strip_prefix(PRIVATE_PREFIX);
         digits
             .and_then(|digits| digits.parse().ok())
             .map(Self::from_seed)

@@ -29,7 +29,6 @@ const HOSTS_IN_CHUNK: usize = 500;
 /// Stores an agent, unless the store has a recent copy.
 pub(crate) fn store_agent(store: &OperatorStore, program: &AgentProgram) -> Result<StoredAgent, StoreError> {
     let (agent, compressed) = pack_agent(program)?;
-    program.announce_upload(compressed.len());
     store.ensure_object(&compressed).map(|_| agent)
 }
 

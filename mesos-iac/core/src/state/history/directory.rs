@@ -201,6 +201,12 @@ impl HistoryDirectory {
             .collect_tree())
     }
 
+    /// Returns the origin of the newest run that has changed the host, unless the host has pulled that run.
+    pub(crate) fn last_push(&self) -> Option<RunOrigin> {
+        let origin = Self::read_record(self.list(CHANGED.name).ok()?.last()?)?.origin;
+        (origin.command == "apply").then_some(origin)
+    }
+
     /// Returns the runs whose result is not final.
     pub(crate) fn open_runs(&self) -> Vec<RunRecord> {
         let paths = self.list(OPEN_RUNS).unwrap_or_default();

@@ -11,6 +11,7 @@ use super::files::Files;
 use super::process::Call;
 use super::proxies::read_proxy_variables;
 use super::services_denied::{DeniedActions, ServicePolicyGuard};
+use super::stop::LockWait;
 use crate::model::{Ended, Output, PackageChange, PackageOptions, PackageRequest, PackageSource, SystemError};
 use crate::words::CommandLine;
 use crate::words::debian_version;
@@ -307,13 +308,13 @@ fn run_with_lock_retries(command: &CommandLine, denied: &ServicePolicyGuard<'_>)
     call.environment.extend(proxies);
     call.inherited = Some(denied.lock_fd());
     call.outlives_parent = true;
-    let started = Instant::now();
+    let (started, mut wait) = (Instant::now(), LockWait::default());
     loop {
         let output = call.run()?;
         if output.ended == Ended::Exit(0) || !is_lock_failure(&output) || started.elapsed() >= LOCK_TIMEOUT {
             return Ok(output);
         }
-        std::thread::sleep(LOCK_RETRY_INTERVAL);
+        wait.pause("another package manager", LOCK_RETRY_INTERVAL)?;
     }
 }
 

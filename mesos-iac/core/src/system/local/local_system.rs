@@ -673,6 +673,10 @@ impl System for LocalSystem {
         self.systemd.control(self.root(), name, action, Some(time))
     }
 
+    fn count_watches(&self) -> usize {
+        self.systemd.jobs.count_watches()
+    }
+
     fn watch_unit(
         &self,
         name: &str,

@@ -50,6 +50,7 @@ mod scope;
 mod selinux;
 mod services_denied;
 mod socket;
+mod stop;
 mod systemd;
 mod temp_name;
 pub(crate) mod trace;
@@ -75,6 +76,7 @@ pub use files::{Durability, Files, Note, Ownership};
 pub(crate) use freshness::outdate_answers;
 pub use local_system::LocalSystem;
 pub use root::Root;
+pub(crate) use stop::obey_stops;
 pub use write::{Draft, Verifier};
 
 pub(super) use http::send_following_redirects;

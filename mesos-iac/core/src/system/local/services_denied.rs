@@ -20,6 +20,7 @@ use super::errors::{kernel_error, path_error, reason};
 use super::files::Files;
 use super::process::Call;
 use super::root::TrailingLink;
+use super::stop::LockWait;
 use crate::file_lock::FileLock;
 use crate::model::{Ended, FileWrite, PathAttributes, SystemError};
 use crate::words::{AbsPath, Mode};
@@ -87,18 +88,18 @@ fn wait_for_other_transaction(files: &Files) -> Result<()> {
     let Ok(file) = File::open(lock.as_path()) else {
         return Ok(());
     };
-    let started = Instant::now();
+    let (started, mut wait) = (Instant::now(), LockWait::default());
     while let Ok(Some(holder)) = fcntl_getlk(&file, &Flock::from(FlockType::WriteLock)) {
+        let id = Pid::as_raw(holder.pid);
+        let name = std::fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
+        let holder = format!("the process {} ({id})", name.trim_end());
         if started.elapsed() >= TRANSACTION_TIMEOUT {
-            let id = Pid::as_raw(holder.pid);
-            let name = std::fs::read_to_string(format!("/proc/{id}/comm")).unwrap_or_default();
             return Err(SystemError::Other(format!(
-                "cannot change packages: the process {} ({id}) still holds {lock} after {TRANSACTION_TIMEOUT:?}; \
-                 apply again after it has ended",
-                name.trim_end()
+                "cannot change packages: {holder} still holds {lock} after {TRANSACTION_TIMEOUT:?}; \
+                 apply again after it has ended"
             )));
         }
-        std::thread::sleep(Duration::from_millis(200));
+        wait.pause(&holder, Duration::from_millis(200))?;
     }
     Ok(())
 }

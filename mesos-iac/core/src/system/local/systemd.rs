@@ -170,6 +170,9 @@ impl Systemd {
             if changes_links {
                 self.reload()?;
             }
+            if watch.is_some() {
+                self.jobs.begin_watch();
+            }
             return watch.map_or(Ok(()), Watch::run);
         }
         let stderr = String::from_utf8_lossy(&output.stderr);

@@ -6,6 +6,7 @@ use super::process::Call;
 use super::systemd::{CONTROL_TIMEOUT, SEE_LOGS_PREFIXES};
 use crate::model::{Ended, Output, SystemError};
 use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -15,6 +16,7 @@ type Result<T> = std::result::Result<T, SystemError>;
 pub(super) struct UnitJobs {
     state: Mutex<State>,
     changed: Condvar,
+    watches: AtomicUsize,
 }
 
 #[derive(Debug, Default)]
@@ -55,6 +57,15 @@ impl UnitJobs {
                 });
             }
         });
+    }
+
+    /// Records that a job is over, and that its watch begins.
+    pub(super) fn begin_watch(&self) {
+        self.watches.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn count_watches(&self) -> usize {
+        self.watches.load(Ordering::Relaxed)
     }
 
     pub(super) fn has_tasks(&self) -> bool {

@@ -60,12 +60,7 @@ impl Frontend for CommandFrontend<'_> {
     }
 
     fn select_agents(&mut self, kinds: &BTreeSet<&str>) -> Result<AgentPrograms, CliError> {
-        let agents = select_agents(&self.session, &self.target.agent, kinds)?;
-        // Tell it before the review, and also in a run that stores nothing.
-        for agent in agents.iter().filter(|agent| agent.on_first_upload.is_some()) {
-            agent.announce_upload(agent.compressed().map_err(CliError::failed)?.len());
-        }
-        Ok(agents)
+        select_agents(&self.session, &self.target.agent, kinds)
     }
 
     fn plan(

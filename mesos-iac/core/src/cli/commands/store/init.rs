@@ -208,11 +208,12 @@ fn absolute(path: &Path) -> Result<PathBuf, CliError> {
 }
 
 fn read_certificates(path: &Path) -> Result<String, CliError> {
-    let pem = read_file(path).map_err(|error| {
-        CliError::usage(format!("cannot read {}: {error}", path.display()))
-            .with_hint("give `--ca` a file in PEM format")
-    })?;
-    Ok(String::from_utf8_lossy(&pem).trim_start_matches('\u{feff}').to_owned())
+    read_file(path)
+        .and_then(|pem| crate::text::decode_text(&pem))
+        .map_err(|error| {
+            CliError::usage(format!("cannot read {}: {error}", path.display()))
+                .with_hint("give `--ca` a file in PEM format")
+        })
 }
 
 fn invalid_address(message: impl Into<String>) -> CliError {

@@ -12,7 +12,7 @@ use crate::pull::client::state::State;
 use crate::pull::client::tick::Client;
 use crate::pull::format::{ObjectKind, Pause, Progress};
 use crate::pull::store::{Address, Login, Store, connect_host};
-use crate::state::Fallback;
+use crate::state::UndoLog;
 use crate::state::pushes::PushLog;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -167,7 +167,23 @@ fn stored_hosts_obey_approvals_freeze_and_windows() {
 fn stored_fallbacks_open_whole() {
     let directory = stored(WITH_STAGES, "");
     let json = fs::read(directory.join("fallbacks-1.json")).unwrap();
-    let fallbacks = Fallback::read_all(&directory);
-    assert!(!fallbacks.is_empty());
-    assert_keeps_fields(&fallbacks, &json);
+    let copy = tempfile::tempdir().unwrap();
+    fs::write(copy.path().join("fallbacks-1.json"), &json).unwrap();
+    let fallbacks: Vec<serde_json::Value> = serde_json::from_slice(&json).unwrap();
+
+    // The second log reads what the first one has converted.
+    for _ in 0..2 {
+        let mut log = UndoLog::of(copy.path());
+        log.load(&crate::model::Ledger::default()).unwrap();
+        assert!(!fallbacks.is_empty() && !copy.path().join("fallbacks-1.json").exists());
+        assert_eq!(log.records().len(), fallbacks.len());
+        for (record, old) in log.records().iter().zip(&fallbacks) {
+            let new = serde_json::json!(record);
+            assert_eq!((&new["steps"], &new["services"][0]), (&old["steps"], &old["service"]));
+            assert_eq!(
+                new["action"]["Change"],
+                serde_json::json!({ "id": old["trigger"], "managed": old["managed"] })
+            );
+        }
+    }
 }

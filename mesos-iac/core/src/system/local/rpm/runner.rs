@@ -6,6 +6,7 @@ use crate::model::{Ended, Output, PackageFailure, PackageRequest, SystemError};
 use crate::system::local::convert::command;
 use crate::system::local::process::Call;
 use crate::system::local::proxies::read_proxy_variables;
+use crate::system::local::stop::LockWait;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
@@ -242,13 +243,14 @@ pub(super) fn retry_while_locked<T>(attempt: impl Fn() -> Result<T>) -> Result<T
         }
         _ => false,
     };
-    let started = Instant::now();
+    let (started, mut wait) = (Instant::now(), LockWait::default());
     loop {
         match attempt() {
             Err(error) if is_locked(&error) && started.elapsed() < LOCK_TIMEOUT => {
                 // Pause longer and longer between attempts, because each attempt is expensive: it loads all repository
                 // metadata.
-                std::thread::sleep((started.elapsed() / 4).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY));
+                let pause = (started.elapsed() / 4).clamp(MIN_RETRY_DELAY, MAX_RETRY_DELAY);
+                wait.pause("another package manager", pause)?;
             }
             result => return result,
         }

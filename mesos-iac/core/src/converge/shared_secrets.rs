@@ -1,0 +1,102 @@
+//! Keeps a file with a new password from being restored after an account has received that password. Changes of
+//! accounts stay, so the old file could no longer log in.
+
+use super::event::Event;
+use super::executor::Run;
+use crate::collect::CollectTree as _;
+use crate::kinds::Command;
+use crate::model::{Diff, Entry};
+use crate::plan::has_lasting_effect;
+use crate::state::{UndoAction, UndoRecord, UndoStep};
+use crate::words::SecretSource;
+use std::collections::BTreeSet;
+
+/// Returns the secrets that a resource gives to something which no revert restores, such as a database user.
+pub(crate) fn secrets_of_account(entry: &Entry) -> BTreeSet<SecretSource> {
+    let behavior = entry.resource.behavior();
+    let changes_state =
+        !behavior.effects().writes.is_empty() || entry.as_kind::<Command>().is_some() && behavior.step().is_none();
+    match changes_state && has_lasting_effect(entry, &Diff::new()) {
+        true => stored_secrets(entry),
+        false => BTreeSet::new(),
+    }
+}
+
+/// Returns the secrets of a resource, with each hash or encoding replaced by the secrets that it is made of.
+pub(crate) fn stored_secrets(entry: &Entry) -> BTreeSet<SecretSource> {
+    let (mut work, mut stored) = (Vec::from_iter(entry.secrets().unwrap_or_default()), BTreeSet::new());
+    while let Some(source) = work.pop() {
+        match source {
+            SecretSource::PasswordHash(_, inner) | SecretSource::Exact(inner) => work.push(*inner),
+            SecretSource::Derived { sources, .. } => work.extend(sources),
+            source => drop(stored.insert(source)),
+        }
+    }
+    stored
+}
+
+impl<'c> Run<'c, '_> {
+    /// Drops the saved states that lack a secret which an account has received. Call this with the resources whose
+    /// states were just saved, and with each account that has changed.
+    pub(super) fn bind_files_to_accounts(&mut self, mut entries: impl Iterator<Item = &'c Entry>) {
+        if self.store.undo.records().is_empty() || !entries.any(Entry::needs_secret) {
+            return;
+        }
+        let (catalog, system, key) = (self.values.catalog, self.system, self.store.key());
+        let ledger = self.store.ledger();
+        let has_secrets_of = |entry: &Entry, digest: Option<&String>| {
+            digest.is_some_and(|digest| entry.has_secrets_of(digest, system, key))
+        };
+
+        let accounts = self.accounts.get_or_init(|| {
+            let all = catalog.resources().map(|entry| (entry, secrets_of_account(entry)));
+            all.filter(|(_, secrets)| !secrets.is_empty()).collect()
+        });
+        let updated = accounts.iter().filter(|(entry, _)| {
+            has_secrets_of(
+                entry,
+                ledger.owned.get(&entry.id).and_then(|owned| owned.desired.as_ref()),
+            )
+        });
+        let received: BTreeSet<&SecretSource> = updated
+            .flat_map(|(_, secrets)| secrets)
+            .chain(&self.options.shared_secrets)
+            .collect_tree();
+        if received.is_empty() {
+            return;
+        }
+
+        let is_outdated = |record: &UndoRecord| {
+            let UndoAction::Change { id, managed } = &record.action else {
+                return None;
+            };
+            let contents: Vec<Vec<u8>> = record
+                .steps
+                .iter()
+                .filter_map(|step| match step {
+                    UndoStep::Path { before, .. } => before.content(),
+                    _ => None,
+                })
+                .collect();
+            let entry = catalog.entry(id).filter(|_| !contents.is_empty())?;
+            let is_missing = |source: &SecretSource| {
+                let is_in = |content: &Vec<u8>| {
+                    system
+                        .reveal(source)
+                        .is_ok_and(|value| memchr::memmem::find(content, value.expose()).is_some())
+                };
+                received.contains(source) && !contents.iter().any(is_in)
+            };
+            let earlier = managed.as_ref().and_then(|managed| managed.desired.as_ref());
+            (stored_secrets(entry).iter().any(is_missing) && !has_secrets_of(entry, earlier)).then(|| id.clone())
+        };
+        let bound: BTreeSet<_> = self.store.undo.records().iter().filter_map(is_outdated).collect_tree();
+
+        let drop_steps = |record: &mut UndoRecord| {
+            record.changed().is_some_and(|id| bound.contains(id)) && !std::mem::take(&mut record.steps).is_empty()
+        };
+        if let Err(error) = self.store.undo.update(drop_steps) {
+            self.emit(Event::Noted(error.to_string()));
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Tests the runs that look like a lockout or a rejected file, but must stay.
+
+use super::server::Server;
+use crate::bed::Bed;
+
+pub(super) fn declared_login_replaces_that_of_the_run(bed: &Bed) {
+    let server = Server::new(bed);
+    server.changed("no-root", 0).run(&["apply", "--user=root"], 0);
+    server.sh("sshd -T | grep -x 'permitrootlogin no'");
+    server.changed("no-root", 0).run(&["plan", "--user=root"], 5);
+    server.changed("", 0).run(&["apply"], 0);
+}
+
+pub(super) fn mode_of_a_large_file_changes(bed: &Bed) {
+    let server = Server::new(bed);
+    server.sh("truncate -s 70M /opt/large");
+    server.changed("large+deny", 0).run(&["apply"], 4);
+    assert_eq!(server.sh("stat -c '%a %s' /opt/large"), "644 73400320\n");
+    server.changed("large", 0).run(&["apply"], 0);
+    assert_eq!(server.sh("stat -c %a /opt/large"), "600\n");
+}
+
+pub(super) fn interrupt_keeps_a_harmless_change(bed: &Bed) {
+    let server = Server::new(bed);
+    server.sh("echo 'touch /run/started; sleep 2' >/opt/step");
+    let running = server.changed("dump+grace", 7).start(&["apply"]);
+    server.wait_until("test -e /run/started");
+    running.interrupt();
+    let ran = running.wait();
+    server.wait_until_idle();
+    assert_eq!(
+        server.sh("cat /opt/dump /srv/data/version"),
+        "whole\n7\n",
+        "{}",
+        ran.stdout
+    );
+}
+
+pub(super) fn allowed_lockout_stays(bed: &Bed) {
+    let server = Server::new(bed);
+    let program = server.changed("deny", 0);
+    program
+        .run(&["apply"], 4)
+        .assert_output_contains("add `--allow-lockout`");
+    program.run(&["apply", "--allow-lockout"], 0);
+    server.wait_until_idle();
+    assert!(!server.admits_operator());
+}
+
+pub(super) fn older_checkout_needs_undo(bed: &Bed) {
+    let server = Server::new(bed);
+    let mut git = std::process::Command::new("sh");
+    let script = "commit() { GIT_COMMITTER_DATE=\"$1 +0000\" git -c user.name=a -c user.email=a@b commit -q --allow-empty -m $2; }
+        git init -q -b main new; cd new; commit 1700000000 one; git clone -q . ../old; git clone -q . ../squashed
+        commit 1700000100 two; git clone -q . ../same; commit 1700000200 three; git clone -q --depth 1 file://$PWD ../shallow
+        cd ../squashed; commit 1700000300 all; mkdir ../plain; touch ../Cargo.toml";
+    assert!(
+        git.args(["-ec", script])
+            .current_dir(bed.path(""))
+            .status()
+            .unwrap()
+            .success()
+    );
+    let from = |checkout, version| server.changed("", version).in_directory(&bed.path(checkout));
+
+    from("same", 2).run(&["apply"], 0);
+    from("old", 1).run(&["apply"], 4).assert_output_contains("--undo");
+    assert_eq!(server.sh("cat /srv/data/version"), "2\n");
+    from("old", 1).run(&["apply", "--undo"], 0);
+    for (checkout, version) in [("same", 2), ("shallow", 3), ("squashed", 4), ("plain", 5)] {
+        from(checkout, version).run(&["apply"], 0);
+    }
+}
+
+pub(super) fn login_is_tested_with_its_new_password(bed: &Bed) {
+    let server = Server::new(bed);
+    server.sh("echo deploy:old-secret | chpasswd; echo 'deploy ALL=(ALL) ALL' >/etc/sudoers.d/zz");
+    let program = server
+        .changed("new-password", 3)
+        .with_env_var("NEW_PASSWORD", "new-secret");
+    let program = program.with_env_var("OLD_PASSWORD", "old-secret");
+    program.run(&["apply", "--sudo-password-from=env:OLD_PASSWORD"], 0);
+    program.run(
+        &["apply", "--detailed-exitcode", "--sudo-password-from=env:NEW_PASSWORD"],
+        0,
+    );
+}
+
+pub(super) fn password_of_an_account_is_not_restored(bed: &Bed) {
+    let server = Server::new(bed);
+    let with = |changes, version, password| server.changed(changes, version).with_env_var("NEW_PASSWORD", password);
+    let logs_in = "PGPASSWORD=$(cat /etc/shop.password) psql -h localhost -U shop postgres -c 'select 1'";
+    with("database", 0, "first-secret").run(&["apply"], 0);
+
+    with("database", 1, "second-secret").run(&["apply"], 4);
+    server.sh(&format!(
+        "systemctl is-active cron && ! grep misspelled /etc/default/cron && {logs_in}"
+    ));
+    with("database+deny", 0, "third-secret").run(&["apply"], 4);
+    assert!(server.admits_operator());
+    server.sh(&format!("grep third /etc/shop.password && {logs_in}"));
+}
+
+pub(super) fn rate_limit_of_ufw_reverts_nothing(bed: &Bed) {
+    let server = Server::new(bed);
+    server.changed("limit", 0).run(&["apply"], 0);
+    std::thread::sleep(std::time::Duration::from_secs(31));
+    for _ in 0..4 {
+        server.changed("limit", 1).run(&["plan"], 0);
+    }
+    server.changed("limit", 1).run(&["apply"], 0);
+    assert_eq!(server.served_version(), Some(1));
+}
+
+pub(super) fn large_file_is_sent_only_once(bed: &Bed) {
+    let server = Server::new(bed);
+    let sent = || {
+        server
+            .changed("big", 0)
+            .run_and_parse_report(&["apply"], 0)
+            .summary_number("message_bytes")
+    };
+    let [first, second] = [sent(), sent()];
+    assert!(first > 10_000_000 && second < 20_000, "{first} {second}");
+    assert_eq!(server.sh("wc -c </opt/big"), "10000000\n");
+}
+
+pub(super) fn byte_order_mark_is_no_part_of_a_secret(bed: &Bed) {
+    let server = Server::new(bed);
+    bed.write_temp_file("password", "\u{feff}sesame\r\n");
+    server.changed("marked-secret", 0).run(&["apply"], 0);
+    assert_eq!(server.sh("cat /opt/password"), "sesame");
+}
