@@ -102,15 +102,19 @@ fn declare_extra(cx: &mut Cx<'_>, change: &str, version: u64) {
             cx.add(ufw().enabled().default_incoming("allow").after(rule));
         }
         "new-password" => drop(cx.add(user("deploy").password(Secret::from_env("NEW_PASSWORD")))),
+        "password-file" => {
+            let password = Secret::from_env("NEW_PASSWORD");
+            let client = cx.add(file("/etc/deploy.password").content(password).mode(0o600));
+            declare_cron(cx, client, version);
+        }
+        "reboot" => drop(cx.add(reboot().if_exists("/run/reboot-due"))),
         "database" => {
             let password = Secret::from_env("NEW_PASSWORD");
             let server = cx.add(package("postgresql"));
             let server = cx.add(service("postgresql").running().after(server));
             let account = cx.add(postgres_user("shop").password(&password).after(server));
             let client = cx.add(file("/etc/shop.password").content(password).mode(0o600).after(account));
-            let options = format!("EXTRA_OPTS='{}'\n", if version == 0 { "" } else { "--misspelled" });
-            let options = cx.add(file("/etc/default/cron").content(options));
-            cx.add(service("cron").running().restart_on((client, options)));
+            declare_cron(cx, client, version);
         }
         "dump" => drop(cx.add(script("echo half >/opt/dump; sh /opt/step && echo whole >/opt/dump"))),
         "retried-dump" => {
@@ -136,6 +140,13 @@ fn declare_extra(cx: &mut Cx<'_>, change: &str, version: u64) {
         "package" => drop(cx.add(package("hello"))),
         _ => {}
     }
+}
+
+/// Declares a service that reads `client`, and starts only with version 0.
+fn declare_cron(cx: &mut Cx<'_>, client: Handle<File>, version: u64) {
+    let options = format!("EXTRA_OPTS='{}'\n", if version == 0 { "" } else { "--misspelled" });
+    let options = cx.add(file("/etc/default/cron").content(options));
+    cx.add(service("cron").running().restart_on((client, options)));
 }
 
 pub(crate) fn cluster() -> Result<Cluster> {

@@ -181,6 +181,7 @@ for version in "1.0", "2.0":
         wheel.writestr("demo.py", f"print({version})")
         wheel.writestr(info + "METADATA", f"Metadata-Version: 2.1\nName: Demo.Tool\nVersion: {version}\n")
         wheel.writestr(info + "WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+        wheel.writestr(info + "entry_points.txt", "[console_scripts]\ndemo = demo:main\n")
         wheel.writestr(info + "RECORD", "".join(name + ",,\n" for name in wheel.namelist() + [info + "RECORD"]))
 END"#;
 
@@ -193,6 +194,7 @@ fn pip_package_is_installed_into_virtualenv(host: &Host<'_>) {
         pruning: Pruning::Undoes("! /opt/app/bin/python -m demo"),
     }
     .verify(host);
+    installation_is_finished_after_a_kill(host);
     host.sh("mv /srv/wheels/demo_tool-2.0-* /srv");
     host.program("pip-latest").run(&["apply"], 0);
     host.sh("/opt/app/bin/python -Bm demo | grep -x 1.0 && mv /srv/demo_tool-* /srv/wheels");
@@ -205,6 +207,18 @@ fn pip_package_is_installed_into_virtualenv(host: &Host<'_>) {
     host.apply("requirements");
     host.sh("echo unknown-package >>/srv/app.txt");
     host.assert_apply_fails("requirements", "No matching distribution found for unknown-package");
+}
+
+/// pip compiles the modules after it has written the metadata, and before it writes the commands.
+fn installation_is_finished_after_a_kill(host: &Host<'_>) {
+    host.sh(
+        "runuser -u nosudo -- python3 -m venv /opt/app; cd /opt/app/lib/*/site-packages
+        echo 'import compileall, os; compileall.compile_file = lambda *a, **k: os.kill(os.getpid(), 9)' >kill.pth",
+    );
+    host.program("pip").run(&["apply"], 4);
+    host.sh("cd /opt/app; rm lib/*/site-packages/kill.pth && bin/pip show demo.tool && test ! -e bin/demo");
+    host.apply("pip");
+    host.sh("test -x /opt/app/bin/demo");
 }
 
 /// Script that builds two versions of an npm package, and sets up a registry that serves the second version.

@@ -32,7 +32,7 @@ fn program_of_cargo<'b>(bed: &'b Bed, name: &str) -> Program<'b> {
 
 /// Asserts that the program has each of the `literals`, and that no file which runs have left on the host has one.
 #[track_caller]
-fn assert_host_lacks(bed: &Bed, program: &Path, literals: &[&str]) {
+fn assert_host_lacks(bed: &Bed, host: &str, program: &Path, literals: &[&str]) {
     for literal in literals {
         let mut grep = std::process::Command::new("grep");
         assert!(
@@ -41,14 +41,14 @@ fn assert_host_lacks(bed: &Bed, program: &Path, literals: &[&str]) {
         );
         let script =
             format!("test -s /var/lib/mesos-iac/agents/* && ! grep -rlF '{literal}' /var/lib/mesos-iac /etc /opt");
-        assert!(bed.succeeds_on(LAB_HOSTS[0], &script), "{literal}");
+        assert!(bed.succeeds_on(host, &script), "{literal}");
     }
 }
 
 pub(super) fn agent_has_no_string_of_the_definition(bed: &Bed) {
-    let program = program_of_cargo(bed, "clusters")
-        .with_env_var("CLUSTER", "lab")
-        .limit(&LAB_HOSTS[..1]);
+    let program = program_of_cargo(bed, "shop")
+        .with_env_var("PASSWORD", "Xk3vq8Tz-71")
+        .with_options(["--limit=web-1", "--allow-down=3"]);
     let copy = bed.path("copied");
     std::fs::hard_link(&program.file, &copy)
         .or_else(|_| std::fs::copy(&program.file, &copy).map(drop))
@@ -59,22 +59,16 @@ pub(super) fn agent_has_no_string_of_the_definition(bed: &Bed) {
     program
         .run(&["apply"], 0)
         .assert_output_contains("linking the mesos-iac agent");
-    assert_host_lacks(
-        bed,
-        &program.file,
-        &[
-            "PasswordAuthentification",
-            "/etc/lockout-greeting",
-            "strandings.changes",
-        ],
-    );
-    bed.run_on(LAB_HOSTS[0], "! ldd /var/lib/mesos-iac/agents/*");
+    let literals = ["operators edit it", "/var/lib/wiki", "Release of the app."];
+    assert_host_lacks(bed, "web-1", &program.file, &literals);
+    bed.run_on("web-1", "! ldd /var/lib/mesos-iac/agents/*");
     for program in [program, copied] {
         let again = program.run(&["apply", "--format=json"], 0);
         assert!(!again.stderr.contains("linking") && again.parse_report().summary_number("agent_bytes") == 0);
     }
 }
 
+/// Slow, because Cargo builds the crates of the workspace again. Here, these include mesos-iac.
 pub(super) fn agent_has_the_kinds_of_main(bed: &Bed) {
     let program = program_of_cargo(bed, "own_kind").limit(&LAB_HOSTS[..1]);
     program.run(&["apply"], 0);
@@ -86,5 +80,5 @@ pub(super) fn agent_has_the_kinds_of_main(bed: &Bed) {
         "literal-of-a-lint",
         "literal-of-main",
     ];
-    assert_host_lacks(bed, &program.file, &literals);
+    assert_host_lacks(bed, LAB_HOSTS[0], &program.file, &literals);
 }

@@ -71,7 +71,7 @@ pub(crate) fn groups() -> Vec<Group> {
             edited_program_uploads_no_agent,
         )
         .prepare(build_variants),
-        with_tests!(Group::new("linked", &LAB_HOSTS[..2]), on linked: agent_has_no_string_of_the_definition).quick(),
+        with_tests!(Group::new("linked", &["web-1", "web-2", "web-3", "web-4"]), on linked: agent_has_no_string_of_the_definition).quick(),
         with_tests!(Group::new("linked_kinds", &LAB_HOSTS[..2]), on linked: agent_has_the_kinds_of_main),
         measured_group!(&LAB_HOSTS[1..4], commands:
             run_passes_arguments_without_a_shell,

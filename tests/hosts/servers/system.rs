@@ -13,6 +13,7 @@ pub(super) const TESTS: &[Test] = &[
     ("published_ports_pass_the_firewall", published_ports_pass_the_firewall),
     ("updates_are_in_force", updates_are_in_force),
     ("time_sources_are_kept", time_sources_are_kept),
+    ("timesyncd_returns_after_pruning", timesyncd_returns_after_pruning),
     ("failed_start_names_its_cause", failed_start_names_its_cause),
     (
         "dead_daemon_of_an_init_script_restarts",
@@ -114,6 +115,15 @@ fn updates_are_in_force(host: &Host<'_>) {
     program.stops("remove it from /etc/apt/apt.conf.d/99periodic");
     host.prune();
     host.sh("apt-config dump | grep origin=Vendor && command -v unattended-upgrade");
+}
+
+fn timesyncd_returns_after_pruning(host: &Host<'_>) {
+    host.start_with("systemd-timesyncd");
+    host.roles("time").converge();
+    host.sh("systemctl is-active chrony && test ! -e /lib/systemd/systemd-timesyncd");
+    host.prune();
+    // The unit's condition keeps it from running in a container.
+    host.sh("systemctl is-enabled systemd-timesyncd && test -x /lib/systemd/systemd-timesyncd && ! pgrep chronyd");
 }
 
 fn time_sources_are_kept(host: &Host<'_>) {

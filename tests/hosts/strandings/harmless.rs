@@ -86,6 +86,30 @@ pub(super) fn login_is_tested_with_its_new_password(bed: &Bed) {
     );
 }
 
+pub(super) fn file_follows_the_password_of_the_login(bed: &Bed) {
+    let server = Server::new(bed);
+    let apply = |mistake: &str, version, password, status| {
+        let program = server.changed(&format!("new-password+password-file+{mistake}"), version);
+        program.with_env_var("NEW_PASSWORD", password).run(&["apply"], status);
+        server.sh("runuser -u nosudo -- su deploy -c true </etc/deploy.password && cat /etc/deploy.password")
+    };
+    assert_eq!(apply("", 0, "first-secret", 0), "first-secret");
+    assert_eq!(apply("deny", 0, "second-secret", 4), "first-secret");
+    assert_eq!(apply("", 1, "third-secret", 4), "third-secret");
+    server.sh("systemctl is-active cron");
+}
+
+pub(super) fn login_is_tested_before_a_reboot(bed: &Bed) {
+    let server = Server::new(bed);
+    server.sh("touch /run/reboot-due");
+    server.changed("reboot+deny", 1).run(&["apply"], 4);
+    assert!(server.succeeds("test -e /run/reboot-due") && server.admits_operator());
+
+    server.changed("reboot+grace", 2).run(&["apply"], 0);
+    server.sh("test ! -e /run/reboot-due && sshd -T | grep -x 'logingracetime 90'");
+    assert_eq!(server.served_version(), Some(2));
+}
+
 pub(super) fn password_of_an_account_is_not_restored(bed: &Bed) {
     let server = Server::new(bed);
     let with = |changes, version, password| server.changed(changes, version).with_env_var("NEW_PASSWORD", password);

@@ -36,6 +36,10 @@ pub(crate) fn groups() -> Vec<Group> {
         )
         .quick(),
         with_tests!(Group::new("password", HOST), on harmless: login_is_tested_with_its_new_password).quick(),
+        with_tests!(Group::new("login", HOST), on harmless:
+            file_follows_the_password_of_the_login,
+            login_is_tested_before_a_reboot,
+        ),
         with_tests!(Group::new("database", HOST), on harmless: password_of_an_account_is_not_restored),
         with_tests!(Group::new("ufw", HOST), on harmless: rate_limit_of_ufw_reverts_nothing),
         with_tests!(Group::new("unfinished", HOST), on unfinished:

@@ -222,11 +222,11 @@ fn next_run_reverts_a_run_that_has_died() {
             ..catalog()
         };
         converge(&empty, &system, &mut store, &ConvergeOptions::default(), &mut |event| {
-            notes.push(event)
+            notes.push(event);
         });
         assert_eq!(revertible_state(&system), before, "{last}: {notes:#?}");
         assert!(format!("{notes:?}").contains("was not confirmed over a new connection, so it was reverted"));
-        let managed = Vec::from_iter(store.ledger().owned.keys().map(ToString::to_string));
+        let managed = store.ledger().owned.keys().map(ToString::to_string).collect::<Vec<_>>();
         assert!(managed.iter().all(|id| !id.contains("/etc/")), "{last}: {managed:?}");
     }
 }

@@ -10,11 +10,14 @@ pub(crate) struct SshAgent {
 }
 
 impl SshAgent {
+    /// The agent asks the program `askpass` in `directory` before it uses a key that needs a confirmation.
     pub(crate) fn start(directory: &Path) -> Self {
         let socket = directory.join("agent");
         let process = Command::new("ssh-agent")
             .args(["-D", "-a"])
             .arg(&socket)
+            .env("SSH_ASKPASS", directory.join("askpass"))
+            .env("SSH_ASKPASS_REQUIRE", "force")
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
@@ -27,8 +30,13 @@ impl SshAgent {
     }
 
     pub(crate) fn add_key(&self, key: &Path) {
+        self.add_key_with(key, &[]);
+    }
+
+    pub(crate) fn add_key_with(&self, key: &Path, options: &[&str]) {
         let status = Command::new("ssh-add")
             .arg("-q")
+            .args(options)
             .arg(key)
             .env("SSH_AUTH_SOCK", &self.socket)
             .status()

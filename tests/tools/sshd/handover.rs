@@ -3,36 +3,39 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
-use mesos_iac::transport::{Method, TransportError};
+use mesos_iac::transport::{Method, Route, SshConfig, SshOptions, TransportError};
 
 use super::agent::SshAgent;
-use super::config::Home;
+use super::config::{Home, options, target};
 use super::server::{Sshd, current_user, generate_key, on_ssh_thread};
+use crate::support::write_program;
 
 /// Returns a home in which `web` is this server. `lines` override the other settings.
 fn home_for(sshd: &Sshd, lines: &str) -> Home {
+    Home::new(&settings_for(sshd, lines))
+}
+
+fn settings_for(sshd: &Sshd, lines: &str) -> String {
     let (port, user, here) = (sshd.address().port(), current_user(), sshd.path(""));
     let text = format!(
         "{lines}\nHostName 127.0.0.1\nPort {port}\nUser {user}\nIdentityFile THERE/id_ed25519\n\
          UserKnownHostsFile THERE/known_hosts\nIdentityAgent none"
     );
-    Home::new(&text.replace("THERE/", here.to_str().unwrap()))
+    text.replace("THERE/", here.to_str().unwrap())
 }
 
 fn log_in(home: &Home, method: Method) -> Result<(), TransportError> {
     let route = home.route("web")?;
-    on_ssh_thread(async || {
-        let captured = route
-            .log_in(method)
-            .await?
-            .exec("echo here")
-            .await?
-            .capture(b"", 100)
-            .await?;
-        assert_eq!(captured.stdout, b"here\n");
-        Ok(())
-    })
+    on_ssh_thread(async || run_command(&route, method).await)
+}
+
+async fn run_command(route: &Route, method: Method) -> Result<(), TransportError> {
+    let session = route.log_in(method).await?;
+    let captured = session.exec("echo here").await?.capture(b"", 100).await?;
+    assert_eq!(captured.stdout, b"here\n");
+    Ok(())
 }
 
 fn sign(authority: &Path, options: &[&str], key: &Path) {
@@ -119,4 +122,57 @@ fn proxy_command_is_used() {
     let proxy = "ProxyCommand sh -c 'touch THERE/used; exec /usr/sbin/sshd -i -f THERE/sshd_config -E /dev/null'";
     log_in(&home_for(&sshd, proxy), Method::Libssh2).unwrap();
     assert!(sshd.path("used").exists());
+}
+
+#[test]
+#[ignore = "needs root"]
+fn configuration_of_the_system_is_read() {
+    let sshd = Sshd::start();
+    sshd.trust("ed25519");
+    fs::create_dir(sshd.path("system")).unwrap();
+    fs::write(sshd.path("system/web.conf"), settings_for(&sshd, "Host web")).unwrap();
+    let script = format!(
+        "#!/bin/sh\nexec unshare --mount sh -c 'mount --bind {} /etc/ssh/ssh_config.d && exec ssh \"$@\"' ssh \"$@\"\n",
+        sshd.path("system").display()
+    );
+    write_program(&sshd.path("ssh"), script.as_bytes());
+
+    let options = SshOptions {
+        openssh_program: sshd.path("ssh"),
+        ..options()
+    };
+    let config = SshConfig::new(None, Some(sshd.path("empty-home"))).unwrap();
+    let route = config.route(Method::Libssh2, &target("web"), &options).unwrap();
+    assert_eq!(route.target().address, "127.0.0.1");
+    on_ssh_thread(async || run_command(&route, Method::Libssh2).await).unwrap();
+}
+
+#[test]
+#[ignore = "waits for 40 seconds"]
+fn agent_that_asks_for_each_signature_logs_in() {
+    for (hosts, seconds) in [(1, 11), (8, 2)] {
+        let sshd = Sshd::start();
+        sshd.trust("ed25519");
+        write_program(
+            &sshd.path("askpass"),
+            format!("#!/bin/sh\nexec sleep {seconds}\n").as_bytes(),
+        );
+        let agent = SshAgent::start(&sshd.path(""));
+        agent.add_key_with(&sshd.path("id_ed25519"), &["-c"]);
+        fs::remove_file(sshd.path("id_ed25519")).unwrap();
+
+        let home = home_for(&sshd, &format!("IdentityAgent {}", agent.socket.display()));
+        let options = SshOptions {
+            connect_timeout: Duration::from_secs(10),
+            ..options()
+        };
+        let route = home.route_with(&target("web"), &options).unwrap();
+        on_ssh_thread(async || {
+            let mut logins = tokio::task::JoinSet::new();
+            for route in vec![route.clone(); hosts] {
+                logins.spawn_local(async move { run_command(&route, Method::Libssh2).await });
+            }
+            logins.join_all().await.into_iter().for_each(Result::unwrap);
+        });
+    }
 }

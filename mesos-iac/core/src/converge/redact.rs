@@ -51,7 +51,7 @@ impl Event {
             Self::Retrying { why, .. } => mask.mask_message(why),
             Self::Noted(text) | Self::Damaged(text) => mask.mask_note(text),
             Self::RunReverted { reason, actions, .. } => {
-                actions.iter_mut().chain([reason]).for_each(|text| mask.mask_note(text))
+                actions.iter_mut().chain([reason]).for_each(|text| mask.mask_note(text));
             }
             Self::Earlier { events, .. } => *events = events.drain(..).map(|event| event.masked(mask)).collect(),
             Self::TurnFinished(result) => match &mut result.outcome {

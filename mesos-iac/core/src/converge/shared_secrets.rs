@@ -1,5 +1,6 @@
 //! Keeps a file with a new password from being restored after an account has received that password. Changes of
-//! accounts stay, so the old file could no longer log in.
+//! accounts stay, so the old file could no longer log in. Only the revert of a whole run restores an account: that of
+//! its login.
 
 use super::event::Event;
 use super::executor::Run;
@@ -8,7 +9,7 @@ use crate::kinds::Command;
 use crate::model::{Diff, Entry};
 use crate::plan::has_lasting_effect;
 use crate::state::{UndoAction, UndoRecord, UndoStep};
-use crate::words::SecretSource;
+use crate::words::{ResourceId, SecretSource};
 use std::collections::BTreeSet;
 
 /// Returns the secrets that a resource gives to something which no revert restores, such as a database user.
@@ -42,30 +43,52 @@ impl<'c> Run<'c, '_> {
         if self.store.undo.records().is_empty() || !entries.any(Entry::needs_secret) {
             return;
         }
-        let (catalog, system, key) = (self.values.catalog, self.system, self.store.key());
-        let ledger = self.store.ledger();
-        let has_secrets_of = |entry: &Entry, digest: Option<&String>| {
-            digest.is_some_and(|digest| entry.has_secrets_of(digest, system, key))
-        };
-
+        let (catalog, ledger) = (self.values.catalog, self.store.ledger());
         let accounts = self.accounts.get_or_init(|| {
             let all = catalog.resources().map(|entry| (entry, secrets_of_account(entry)));
             all.filter(|(_, secrets)| !secrets.is_empty()).collect()
         });
         let updated = accounts.iter().filter(|(entry, _)| {
-            has_secrets_of(
+            self.has_secrets_of(
                 entry,
                 ledger.owned.get(&entry.id).and_then(|owned| owned.desired.as_ref()),
             )
         });
-        let received: BTreeSet<&SecretSource> = updated
-            .flat_map(|(_, secrets)| secrets)
-            .chain(&self.options.shared_secrets)
-            .collect_tree();
-        if received.is_empty() {
-            return;
+        let is_revertible = |entry: &Entry| {
+            let mut changes = self.store.undo.unconfirmed().filter_map(UndoRecord::changed);
+            self.logins.declared_by(&*entry.resource).is_some() && changes.any(|id| *id == entry.id)
+        };
+        let (mut of_logins, mut of_others) = (BTreeSet::new(), self.options.shared_secrets.iter().collect_tree());
+        for (entry, secrets) in updated {
+            match is_revertible(entry) {
+                true => of_logins.extend(secrets),
+                false => BTreeSet::extend(&mut of_others, secrets),
+            }
         }
+        let (with_logins, with_others) = (self.find_outdated(&of_logins), self.find_outdated(&of_others));
 
+        let bind = |record: &mut UndoRecord| match record.changed() {
+            Some(id) if with_others.contains(id) => !std::mem::take(&mut record.steps).is_empty(),
+            // Neither a failed service nor a failed turn may restore the file, because both keep the login.
+            Some(id) if with_logins.contains(id) => {
+                let has_users = !record.services.is_empty() || !record.roles.is_empty();
+                record.services.clear();
+                record.roles.clear();
+                has_users
+            }
+            _ => false,
+        };
+        if let Err(error) = self.store.undo.update(bind) {
+            self.emit(Event::Noted(error.to_string()));
+        }
+    }
+
+    /// Returns the resources whose saved files lack one of the `received` secrets.
+    fn find_outdated(&self, received: &BTreeSet<&SecretSource>) -> BTreeSet<ResourceId> {
+        if received.is_empty() {
+            return BTreeSet::new();
+        }
+        let (catalog, system) = (self.values.catalog, self.system);
         let is_outdated = |record: &UndoRecord| {
             let UndoAction::Change { id, managed } = &record.action else {
                 return None;
@@ -88,15 +111,12 @@ impl<'c> Run<'c, '_> {
                 received.contains(source) && !contents.iter().any(is_in)
             };
             let earlier = managed.as_ref().and_then(|managed| managed.desired.as_ref());
-            (stored_secrets(entry).iter().any(is_missing) && !has_secrets_of(entry, earlier)).then(|| id.clone())
+            (stored_secrets(entry).iter().any(is_missing) && !self.has_secrets_of(entry, earlier)).then(|| id.clone())
         };
-        let bound: BTreeSet<_> = self.store.undo.records().iter().filter_map(is_outdated).collect_tree();
+        self.store.undo.records().iter().filter_map(is_outdated).collect_tree()
+    }
 
-        let drop_steps = |record: &mut UndoRecord| {
-            record.changed().is_some_and(|id| bound.contains(id)) && !std::mem::take(&mut record.steps).is_empty()
-        };
-        if let Err(error) = self.store.undo.update(drop_steps) {
-            self.emit(Event::Noted(error.to_string()));
-        }
+    fn has_secrets_of(&self, entry: &Entry, digest: Option<&String>) -> bool {
+        digest.is_some_and(|digest| entry.has_secrets_of(digest, self.system, self.store.key()))
     }
 }

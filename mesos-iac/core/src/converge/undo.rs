@@ -297,7 +297,7 @@ fn initial_states(steps: &[UndoStep]) -> (Vec<(&AbsPath, &PathBefore)>, SavedUni
             UndoStep::Path { path, before }
                 if seen_paths.insert((path, matches!(before, PathBefore::Attributes(_)))) =>
             {
-                paths.push((path, before))
+                paths.push((path, before));
             }
             UndoStep::Unit {
                 name,

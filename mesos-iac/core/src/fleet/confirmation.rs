@@ -65,7 +65,7 @@ impl LoginTest {
                 // Further attempts could lock the account, or make the host block this address.
                 Ok(Err(error)) if is_rejection(&error) => return Err(error.to_string()),
                 Ok(Err(error)) => reason = error.to_string(),
-                Err(_) => reason = "the connection timed out".to_owned(),
+                Err(_) => reason = String::from("the connection timed out"),
             }
         }
         Err(reason)

@@ -20,6 +20,7 @@ use crate::model::{Arch, Facts};
 use crate::transport::{Channel, Method, SshOptions, SshThreadError, Target, run_on_ssh_thread};
 use crate::words::HostName;
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::fmt;
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -204,7 +205,7 @@ async fn run_host(
     fleet: Rc<FleetContext>,
     sent: Rc<SentBytes>,
 ) -> Result<HostResult, HostError> {
-    let test_request = Notify::new();
+    let (test_request, has_passed_test) = (Notify::new(), Cell::new(false));
     let mut run = HostRun {
         index,
         task: &task,
@@ -214,18 +215,19 @@ async fn run_host(
         relay: &fleet.relay,
         sent: &sent,
         test_request: &test_request,
+        has_passed_test: &has_passed_test,
         has_report: false,
         revert: RevertState::Unprepared,
         file_requests: None,
         suspension: None,
         suspensions: 0,
     };
-    match run.execute().await {
-        // An armed host that disconnects or stops answering reverts its changes.
-        Err(HostError::Lost(why)) if run.revert == RevertState::Armed => Err(HostError::Unconfirmed { why }),
-        Err(error @ HostError::Silent(_)) if run.revert == RevertState::Armed => {
-            Err(HostError::Unconfirmed { why: error.to_string() })
-        }
+    let result = run.execute().await;
+    // An armed host that disconnects or stops answering reverts its changes.
+    let reverts = run.revert == RevertState::Armed && !has_passed_test.get();
+    match result {
+        Err(HostError::Lost(why)) if reverts => Err(HostError::Unconfirmed { why }),
+        Err(error @ HostError::Silent(_)) if reverts => Err(HostError::Unconfirmed { why: error.to_string() }),
         result => result,
     }
 }
@@ -253,6 +255,8 @@ struct HostRun<'a> {
     sent: &'a Rc<SentBytes>,
     /// Notified when the host asks the controller to test a new login.
     test_request: &'a Notify,
+    /// True if the host may have kept its changes, because it was told that a new login works.
+    has_passed_test: &'a Cell<bool>,
     /// True if the host has sent events that the controller must acknowledge. Without an acknowledgment, the host
     /// assumes that the events were lost, and keeps them to report in the next run.
     has_report: bool,
@@ -283,6 +287,9 @@ impl Listener for HostRun<'_> {
                 .update_coordinator(|coordinator| coordinator.mark_mirror_ready(self.index));
         }
         self.has_report |= event.is_worth_keeping();
+        if matches!(event, Event::Armed(_) | Event::TurnConfirmed { .. }) {
+            self.has_passed_test.set(false);
+        }
         match event {
             Event::Armed(_) => self.revert = RevertState::Armed,
             Event::RunReverted { .. } => self.revert = RevertState::Unprepared,
@@ -483,7 +490,7 @@ impl<'a> HostRun<'a> {
     /// test.
     async fn follow_run_and_test_connections(&mut self, answers: &mut AgentReader) -> Result<HostResult, HostError> {
         let (index, task, options, access) = (self.index, self.task, self.options, self.access);
-        let (relay, request) = (self.relay, self.test_request);
+        let (relay, request, has_passed) = (self.relay, self.test_request, self.has_passed_test);
         let tests = async {
             loop {
                 request.notified().await;
@@ -491,6 +498,7 @@ impl<'a> HostRun<'a> {
                     Some(test) => Box::pin(test.run(&task.host, options)).await,
                     None => Err("no login is known".to_owned()),
                 };
+                has_passed.set(result.is_ok());
                 relay.send(index, CoordinatorMessage::ConnectionTested(result));
             }
         };

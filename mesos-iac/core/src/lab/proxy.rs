@@ -402,7 +402,7 @@ impl Request {
         let login = upstream.login.map(|text| {
             format!(
                 "Proxy-Authorization: Basic {}\r\n",
-                BASE64.encode(Vec::from_iter(percent_encoding::percent_decode_str(text)))
+                BASE64.encode(percent_encoding::percent_decode_str(text).collect::<Vec<_>>())
             )
         });
         server.write_all(format!("{start}\r\n{headers}{}\r\n", login.unwrap_or_default()).as_bytes())?;

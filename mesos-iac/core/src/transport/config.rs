@@ -201,7 +201,7 @@ impl SshConfig {
     ) -> Result<Route, TransportError> {
         let mut route = Route::direct(given, options);
         let target = &mut route.target;
-        target.address = settings.get("hostname").unwrap_or(&given.address).to_owned();
+        target.address = settings.get("hostname").unwrap_or(&given.address).into();
         target.user = settings.get("user").map(str::to_owned).or(target.user.take());
         target.port = settings.get("port").and_then(|port| port.parse().ok()).or(given.port);
         route.key_alias = settings.get("hostkeyalias").map(str::to_owned);
@@ -297,7 +297,7 @@ impl SshConfig {
         match settings.0.lines().find_map(|line| line.strip_prefix("identityagent ")) {
             None | Some("SSH_AUTH_SOCK") => {}
             Some(path) => {
-                route.options.agent_socket = self.expand(path, &route.target).filter(|path| path.is_absolute())
+                route.options.agent_socket = self.expand(path, &route.target).filter(|path| path.is_absolute());
             }
         }
     }

@@ -23,7 +23,7 @@ pub struct OpenSshSession {
     options: SshOptions,
     arguments: Vec<OsString>,
     /// The error of the built-in client, which says more than that of `ssh` about the same failure.
-    earlier_error: Cell<Option<TransportError>>,
+    earlier_error: Cell<Option<Box<TransportError>>>,
 }
 
 impl OpenSshSession {
@@ -58,7 +58,7 @@ impl OpenSshSession {
     }
 
     pub(super) fn after_failure(self, error: TransportError) -> Self {
-        self.earlier_error.set(Some(error));
+        self.earlier_error.set(Some(Box::new(error)));
         self
     }
 
@@ -76,7 +76,7 @@ impl OpenSshSession {
             process.env("SSH_AUTH_SOCK", socket);
         }
         let (target, options) = (self.target.clone(), self.options.clone());
-        let earlier = Arc::new(Mutex::new(self.earlier_error.take()));
+        let earlier = Arc::new(Mutex::new(self.earlier_error.take().map(|error| *error)));
         let take = |error: &Mutex<Option<TransportError>>| error.lock().ok()?.take();
         let earlier_at_exit = Arc::clone(&earlier);
         let interpret = move |ended| {

@@ -211,7 +211,7 @@ pub(in crate::cli) fn build_and_store_agent(
         };
         Environment::print_to_stderr(&format!(
             "warning: this agent lacks {}, so runs that need those do not use it; move them to {library}\n",
-            Vec::from_iter(omitted.iter().map(String::as_str)).join(", ")
+            omitted.iter().map(String::as_str).collect::<Vec<_>>().join(", ")
         ));
     }
     let mut files = Vec::new();
