@@ -85,6 +85,7 @@ fn selected_cluster() -> Result<Cluster> {
         "servers" => servers::cluster(),
         "shop" => shop::cluster(),
         "shop_with_checkout" => shop::with_checkout(),
+        "shop_with_lockout" => shop::with_lockout(),
         "shop_with_reports" => shop::with_reports(),
         "simulated_crowd" => simulated_pull::with_workers(30),
         "simulated_pull" => simulated_pull::cluster(),

@@ -66,3 +66,14 @@ pub(crate) fn with_checkout() -> Result<Cluster> {
     let web = hosts("web-[1-4]").role(Website).role(Checkout);
     Cluster::new("shop").hosts(web).build()
 }
+
+#[derive(Role, Clone)]
+#[role(name = "only-admins")]
+#[resource(file("/etc/ssh/sshd_config.d/admins.conf").content("AllowGroups admins\n"))]
+struct OnlyAdmins;
+
+/// Returns the cluster of `docs/guide/recovery.md`.
+pub(crate) fn with_lockout() -> Result<Cluster> {
+    let cluster = Cluster::new("shop").hosts(host("web-1").role(Website).role(OnlyAdmins));
+    cluster.hosts(hosts("web-[2-4]").role(Website)).build()
+}

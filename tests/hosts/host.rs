@@ -103,6 +103,17 @@ impl<'b> Host<'b> {
         report
     }
 
+    /// Copies the cluster program to `/opt/cluster`, and its agent to `/opt/agent`.
+    pub(crate) fn install_program(&self) {
+        for (path, file) in [
+            ("/opt/cluster", &*crate::builds::clusters()),
+            ("/opt/agent", crate::builds::agent()),
+        ] {
+            self.bed
+                .write_file(self.name, path, "755", &std::fs::read(file).unwrap());
+        }
+    }
+
     /// Asserts that neither `plan` nor `apply` finds anything to change for the definition named `case`.
     #[track_caller]
     pub(crate) fn assert_converged(&self, case: &str) {

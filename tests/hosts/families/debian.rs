@@ -196,7 +196,7 @@ fn port_check_script(port: u16) -> String {
 
 fn ssh_socket_restarts_while_sshd_runs(host: &Host<'_>) {
     enable_socket_activation(host);
-    host.program("second_port").run(&["apply", "--confirm", "60s"], 0);
+    host.program("second_port").run(&["apply"], 0);
     host.sh(&port_check_script(2200));
     host.assert_converged("second_port");
 }

@@ -54,7 +54,7 @@ fn run_works_with_fake_old_kernel_and_tools(host: &Host<'_>) {
     install_fake_old_tool(host, "setpriv", "--init-groups");
     install_fake_old_tool(host, "systemd-run", "--collect");
     host.sh("usermod --append --groups adm nosudo");
-    host.program("mixed").run(&["apply", "--confirm", "60s"], 0);
+    host.program("mixed").run(&["apply"], 0);
     assert_eq!(host.sh("cat /home/nosudo/output"), "input\nfile\nnosudo adm\n");
     host.sh("hello && ls /run/used-setpriv /run/used-systemd-run && grep 'memfd_create.*private' /run/calls");
     assert_eq!(host.sh("ls -A /dev/shm"), "");

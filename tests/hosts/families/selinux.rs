@@ -130,7 +130,7 @@ fn downloads_and_archives_are_labeled(host: &Host<'_>) {
 fn revert_agent_is_labeled_as_a_program(host: &Host<'_>) {
     simulate_enforcing_selinux(host);
     host.sh("rm -f /etc/notice");
-    host.program("notice").run(&["apply", "--confirm", "60s"], 0);
+    host.program("notice").run(&["apply"], 0);
     assert_selinux_types(host, &[("/var/lib/mesos-iac/agents/*", "bin_t")]);
 }
 

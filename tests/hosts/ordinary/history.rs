@@ -153,17 +153,10 @@ fn reverted_runs_are_recorded(host: &Host<'_>) {
         let is_over = "cd /var/lib/mesos-iac && test ! -e undo/armed.json && flock lock true";
         eventually("the revert", TIMEOUT, || host.succeeds(is_over));
         let run = run_of(host, trigger);
-        // A boot needs no restart, and the next run has the restart in its own record.
-        let restart = if trigger == "guard" {
-            "restarted service[cron], "
-        } else {
-            ""
-        };
+        // The run has ended before its restart, so the revert needs none.
         assert_eq!(
             outcome(&run),
-            format!(
-                "reverted: changed file[/etc/profile.d/release], changed file[/etc/release], {restart}unfinished command[pause]"
-            ),
+            "reverted: changed file[/etc/profile.d/release], changed file[/etc/release], unfinished command[pause]",
             "{trigger}"
         );
         journal_entry(host, &run, "reverted");
@@ -203,14 +196,14 @@ fn restored_secret_stays_hidden(host: &Host<'_>) {
     assert!(plan.contains("file[/etc/token]") && !plan.contains("xyzzy"), "{plan}");
 
     // An interrupted revert leaves this state: the new declaration in the ledger, and the old content in the file.
-    let apply = ["apply"];
-    replaced.run(&apply, 0);
-    host.sh("echo xyzzy-token >/etc/token");
-    for is_listed in [true, false] {
-        replaced.run(&apply, 0);
-        assert_eq!(
-            host.succeeds("grep -q /etc/token /var/lib/mesos-iac/secret-files"),
-            is_listed
-        );
+    let list = host.sh("grep /etc/token /var/lib/mesos-iac/secret-files");
+    replaced.run(&["apply"], 0);
+    host.sh(&format!(
+        "echo xyzzy-token >/etc/token; echo '{list}' >/var/lib/mesos-iac/secret-files"
+    ));
+    for command in ["plan", "apply"] {
+        host.sh("grep /etc/token /var/lib/mesos-iac/secret-files");
+        assert!(!replaced.run(&[command], 0).stdout.contains("xyzzy"));
     }
+    host.sh("! grep /etc/token /var/lib/mesos-iac/secret-files");
 }

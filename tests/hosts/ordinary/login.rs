@@ -143,10 +143,9 @@ fn sudo_password_reaches_only_sudo(host: &Host<'_>) {
         host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
         let program = host.program("notice").with_transport((transport, "anna"));
         program.run(&["plan"], 5).assert_output_contains("--ask-sudo-password");
-        let ran = with_sudo_password(program.clone(), PASSWORD)
-            .run(&["apply", "--confirm", "60s", "-vvv", "--format", "json"], 0);
+        let ran = with_sudo_password(program.clone(), PASSWORD).run(&["apply", "-vvv", "--format", "json"], 0);
         ran.assert_output_contains("agent_uploaded")
-            .assert_output_contains("host_confirmed");
+            .assert_output_contains("testing the login");
         assert!(!(ran.stdout + &ran.stderr).contains("$horse"));
         assert!(host.succeeds("test -f /etc/notice"));
         let file = format!("file:{}", host.bed.write_temp_file("password", format!("{PASSWORD}\n")));
@@ -242,9 +241,9 @@ fn login_uses_jump_host_from_ssh_config(host: &Host<'_>) {
         .assert_output_contains("login  added");
     host.sh("rm -rf /etc/notice /var/lib/mesos-iac/agents");
     program
-        .run(&["apply", "--confirm", "60s", "--format", "json"], 0)
+        .run(&["apply", "--format", "json"], 0)
         .assert_output_contains("agent_uploaded")
-        .assert_output_contains("host_confirmed");
+        .assert_output_contains("testing the login");
     program
         .run(&["run", "--", "printenv", "SUDO_USER"], 0)
         .assert_output_contains("deploy");
@@ -299,15 +298,11 @@ fn openssh_serves_what_the_client_cannot(host: &Host<'_>) {
 /// runs on.
 fn local_run_reads_password_without_echo(host: &Host<'_>) {
     create_sudo_user(host, "carl");
-    host.bed.write_file(
-        host.name,
-        "/opt/cluster",
-        "755",
-        &std::fs::read(host.program("notice").file).unwrap(),
-    );
+    host.install_program();
     host.bed
         .write_file(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
-    let program = "env CLUSTER=ordinary /opt/cluster --inputs /opt/inputs --set ordinary.case=notice";
+    let program =
+        "env CLUSTER=ordinary MESOS_IAC_AGENT=/opt/agent /opt/cluster --inputs /opt/inputs --set ordinary.case=notice";
     for (arguments, text, code) in [
         ("apply", "several selected hosts connect to `local`", 1),
         ("plan login -K", "cannot ask for the sudo password", 1),

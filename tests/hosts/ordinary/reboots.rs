@@ -130,11 +130,10 @@ fn refused_or_slow_reboot_fails(host: &Host<'_>) {
 }
 
 fn local_host_and_sandbox_are_not_rebooted(host: &Host<'_>) {
-    const APPLY_COMMAND: &str =
-        "CLUSTER=ordinary /opt/cluster --inputs /opt/inputs --set ordinary.case=reboot-plain apply --limit node-1";
+    const APPLY_COMMAND: &str = "CLUSTER=ordinary MESOS_IAC_AGENT=/opt/agent /opt/cluster --inputs /opt/inputs \
+        --set ordinary.case=reboot-plain apply --limit node-1";
     let before = reset_and_create_file(host, "/run/testbed-reboot");
-    let program = std::fs::read(host.program("reboot-plain").file).unwrap();
-    host.bed.write_file(host.name, "/opt/cluster", "755", &program);
+    host.install_program();
     host.bed
         .write_file(host.name, "/opt/inputs", "644", b"[host.'*']\nconnect = 'local'\n");
     let output = host.sh(&format!("{APPLY_COMMAND} 2>&1; test $? = 4"));

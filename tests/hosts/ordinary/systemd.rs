@@ -207,9 +207,9 @@ fn late_service_crash_fails_apply(host: &Host<'_>) {
 fn restart_error_shows_the_real_cause(host: &Host<'_>) {
     host.apply("not-enabled");
     host.assert_apply_fails("not-enabled-ends", "ended right after its start");
-    host.apply("not-enabled");
+    host.assert_converged("not-enabled");
     host.assert_apply_fails("silent-crash", "status=1/FAILURE");
-    host.apply("not-enabled");
+    host.assert_converged("not-enabled");
 }
 
 fn new_service_causes_one_daemon_reload(host: &Host<'_>) {
@@ -225,7 +225,7 @@ fn apply_fails_if_service_exits_after_start(host: &Host<'_>) {
     host.assert_apply_fails("ends", "ended right after its start");
     host.apply("lasts");
     host.assert_apply_fails("ends", "cannot restart ends.service: it ended right after its start");
-    host.apply("lasts");
+    host.assert_converged("lasts");
 }
 
 fn unit_can_be_stopped_by_its_alias(host: &Host<'_>) {

@@ -25,6 +25,7 @@ impl ExampleLab {
         let system = Testbed::open().unwrap().system(DEFAULT_SYSTEM).unwrap();
         let mut shell = Shell::new(&builds::clusters());
         shell.set("MESOS_IAC_LAB_DIR", shell.path(LABS));
+        shell.set("MESOS_IAC_AGENT", builds::agent());
         shell.set("IMAGE", &system.layers[0]);
         shell.set("REPOSITORY", &system.repository);
         let lab = Self { shell };
@@ -134,15 +135,15 @@ fn pull_guide_is_current() {
 }
 
 fn push_guides_are_current() {
-    let lab = ExampleLab::start();
+    let mut lab = ExampleLab::start();
     let mut page = Transcript::open("guide/rolling-updates.md", true);
     page.run(&lab.shell, "shop.port=8081", 4);
-    lab.assert_greetings(["-", "Welcome", "Welcome", "Welcome"]);
-    page.run(&lab.shell, "apply", 0);
     lab.assert_greetings(["Welcome"; 4]);
     page.finish();
 
     let mut page = Transcript::open("guide/recovery.md", true);
-    page.run(&lab.shell, "--confirm", 0);
+    lab.shell.set("CLUSTER", "shop_with_lockout");
+    page.run(&lab.shell, "apply", 4);
+    lab.shell.run("shop run --lab web-1 -- true", 0);
     page.finish();
 }

@@ -60,7 +60,7 @@ fn fatal_reload_fails_apply(host: &Host<'_>) {
     for case in ["broken", "broken-command"] {
         install(host, "good");
         host.assert_apply_fails(case, COMPLAINT);
-        assert!(!serves(host.bed, host.name, 8080));
+        assert!(serves(host.bed, host.name, 8080), "{case}");
     }
 }
 

@@ -82,12 +82,12 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
             }
         }
     }
-    // Also check that no secret leaks through saved plans or the undo data of `--confirm`.
+    // Also check that no secret leaks through saved plans or the undo log.
     let plan = bed.path("canary.plan").display().to_string();
     for words in [
         &["plan", "-o", &plan][..],
         &["apply", &plan],
-        &["apply", "--set", "canary.rotated=true", "--confirm", "20s"],
+        &["apply", "--set", "canary.rotated=true"],
     ] {
         let ran = canary.clone().run(words, 0);
         write!(printed, "{}{}", ran.stdout, ran.stderr).unwrap();
@@ -104,7 +104,7 @@ pub(crate) fn secrets_appear_only_in_their_file(bed: &Bed) -> String {
     }
     printed.push_str(&std::fs::read_to_string(&plan).unwrap());
     assert_eq!(
-        bed.run_on(host, "find /var/lib/mesos-iac/undo -type f -size +0 ! -name confirmed"),
+        bed.run_on(host, "find /var/lib/mesos-iac -path '*/undo/*' -type f -size +0"),
         ""
     );
     canary.run(&["apply", "--note", &format!("rotated={environment}")], 0);

@@ -121,16 +121,11 @@ fn ssh_survives_socket_activation(host: &Host<'_>) {
     }
 
     // Only a local run can come before the first login.
-    host.bed.write_file(
-        host.name,
-        "/opt/cluster",
-        "755",
-        &std::fs::read(host.roles("").file).unwrap(),
-    );
+    host.install_program();
     host.sh(
         r"systemctl disable --now ssh && systemctl enable --now ssh.socket && test ! -e /run/sshd &&
         printf '[host.server]\nconnect = %s\n' \'local\' >/opt/inputs &&
-        CLUSTER=servers ROLES=ssh DEBIAN=13 TESTBED_HOSTS=server /opt/cluster apply --inputs /opt/inputs >&2",
+        CLUSTER=servers ROLES=ssh DEBIAN=13 TESTBED_HOSTS=server /opt/cluster apply --agent /opt/agent --inputs /opt/inputs >&2",
     );
 
     host.sh("echo 'AllowUsers root jo' >>/etc/ssh/sshd_config");

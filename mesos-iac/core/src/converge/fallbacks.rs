@@ -53,11 +53,13 @@ impl Run<'_, '_> {
         let is_running = |service: &Service| self.system.unit(&service.unit()).is_ok_and(|state| state.is_running());
         let is_saved = |service| self.saved_for(service).any(|record| record.changed() == Some(trigger));
 
-        let targets = self
-            .subscribers
-            .targets_of(trigger)
-            .into_iter()
-            .map(|(target, _)| target);
+        let subscribers = self.subscribers.targets_of(trigger);
+        // A command may reload a service that is only ordered after the trigger.
+        let has_rerun = subscribers.iter().any(|(_, action)| *action == RefreshAction::Rerun);
+        let all = has_rerun.then_some(&self.values.catalog.entries).into_iter().flatten();
+        let readers = all.filter(|entry| entry.after.iter().any(|edge| edge.on == *trigger));
+
+        let targets = subscribers.iter().map(|(target, _)| *target).chain(readers);
         let services = targets.filter(|target| {
             !self.options.keeps_failed && target.as_kind().is_some_and(is_running) && !is_saved(&target.id)
         });
