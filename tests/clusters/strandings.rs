@@ -34,7 +34,8 @@ impl Declares for Server {
         } else {
             ";"
         };
-        let site = format!("server {{ listen 8080; return 200 'version {version}'{end} }}\n");
+        let taken = pick(&[("taken-port", "listen 22; ")]);
+        let site = format!("server {{ listen 8080; {taken}return 200 'version {version}'{end} }}\n");
         let site = cx.add(file("/etc/nginx/conf.d/site.conf").content(site).after(nginx));
         let nginx = service("nginx").running().after(nginx);
         cx.add(match has("site-typo") {

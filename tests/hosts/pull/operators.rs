@@ -178,7 +178,7 @@ fn pull_of_a_balancer_keeps_an_open_drain(site: &mut Site<'_>) {
     site.publish("", 0);
     let published = site.state.definition.clone();
     site.set_release(&[HOST], "broken");
-    site.run(&apply, 4);
+    site.run(&format!("{apply} --keep-failed"), 4);
     site.assert_file(&[balancer], "/etc/backend", "drained");
 
     // The repaired password shows that the pull has applied the bundle.

@@ -69,6 +69,18 @@ fn rollback_removes_the_file_that_breaks_a_service(site: &mut Site<'_>) {
     site.publish("", 0);
     site.set("CASE", "broken-site");
     site.publish("", 4);
+    site.bed.run_on(
+        HOST,
+        "systemctl is-active nginx && test ! -e /etc/nginx/conf.d/bad.conf",
+    );
+    site.start_rollout("rollback", "").wait().expect(0);
+
+    // A service that is down has no working files that its host could restore.
+    site.set("CASE", "site");
+    site.publish("", 0);
+    site.bed.run_on(HOST, "systemctl stop nginx");
+    site.set("CASE", "broken-site");
+    site.publish("", 4);
     let halted = site.start_rollout("rollback", "").wait().expect(4);
     halted.assert_output_contains("add `--prune` if an added resource is the cause");
     site.start_rollout("rollback", "--prune").wait().expect(0);

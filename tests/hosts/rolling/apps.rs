@@ -75,7 +75,7 @@ impl<'b> LoadBalancedSite<'b> {
 
     fn apply_broken_release(&self) {
         self.program("broken")
-            .run(&["apply", "--set", "demo.start_seconds=1"], 4);
+            .run(&["apply", "--keep-failed", "--set", "demo.start_seconds=1"], 4);
     }
 
     fn reverting_program(&self) -> Program<'b> {
@@ -218,7 +218,7 @@ fn reverted_canary_serves_again(balancer: &Host<'_>) {
     let site = LoadBalancedSite::new(balancer);
     let release = release_of(&site.apps[0]).unwrap();
     site.run_under_load(1, || {
-        for words in [&["apply"][..], &["apply", "--confirm", "60s"]] {
+        for words in [&["apply"][..], &["apply", "--allow-lockout"]] {
             site.reverting_program()
                 .run(words, 4)
                 .assert_output_contains("app-1: the update of demo-app failed and was reverted");

@@ -159,7 +159,7 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
                 4,
             );
             let untouched = hosts.iter().filter(|host| before.contains(&start_time(host)));
-            assert_eq!((untouched.count(), serving()), (2, 2));
+            assert_eq!((untouched.count(), serving()), (2, 3));
             expect_writes();
         }
         roll_out();

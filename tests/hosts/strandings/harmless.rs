@@ -49,27 +49,67 @@ pub(super) fn allowed_lockout_stays(bed: &Bed) {
 
 pub(super) fn older_checkout_needs_undo(bed: &Bed) {
     let server = Server::new(bed);
-    let mut git = std::process::Command::new("sh");
-    let script = "commit() { GIT_COMMITTER_DATE=\"$1 +0000\" git -c user.name=a -c user.email=a@b commit -q --allow-empty -m $2; }
-        git init -q -b main new; cd new; commit 1700000000 one; git clone -q . ../old; git clone -q . ../squashed
-        commit 1700000100 two; git clone -q . ../same; commit 1700000200 three; git clone -q --depth 1 file://$PWD ../shallow
-        cd ../squashed; commit 1700000300 all; mkdir ../plain; touch ../Cargo.toml";
-    assert!(
-        git.args(["-ec", script])
-            .current_dir(bed.path(""))
-            .status()
-            .unwrap()
-            .success()
-    );
+    let git = |script: &str| {
+        let commit = "commit() { echo $2 >$2; git add .; GIT_COMMITTER_DATE=\"170000$1 +0000\" git commit -qm $2 $3; }";
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-ec", &format!("{commit}; {script}")]);
+        shell.envs(["GIT_AUTHOR_NAME", "GIT_COMMITTER_NAME", "EMAIL"].map(|name| (name, "a@example.org")));
+        assert!(shell.current_dir(bed.path("")).status().unwrap().success(), "{script}");
+    };
     let from = |checkout, version| server.changed("", version).in_directory(&bed.path(checkout));
+    let assert_is_refused = |checkout| {
+        let before = server.sh("cat /srv/data/version");
+        from(checkout, 99).run(&["apply"], 4).assert_output_contains("--undo");
+        assert_eq!(server.sh("cat /srv/data/version"), before);
+    };
 
-    from("same", 2).run(&["apply"], 0);
-    from("old", 1).run(&["apply"], 4).assert_output_contains("--undo");
-    assert_eq!(server.sh("cat /srv/data/version"), "2\n");
+    git(
+        "touch Cargo.toml; mkdir plain; git init -q -b main new; cd new; commit 0000 one; git clone -q . ../old; commit 0100 two",
+    );
+    from("new", 2).run(&["apply"], 0);
+    assert_is_refused("old");
     from("old", 1).run(&["apply", "--undo"], 0);
-    for (checkout, version) in [("same", 2), ("shallow", 3), ("squashed", 4), ("plain", 5)] {
+    from("new", 2).run(&["apply"], 0);
+
+    // A colleague commits without pulling, and somebody commits on an old commit.
+    git("cd old; commit 0200 unrelated; cd ../new; git checkout -q HEAD~; commit 0200 detached");
+    ["old", "new"].into_iter().for_each(assert_is_refused);
+
+    for (version, (checkout, script)) in (3..).zip([
+        (
+            "new",
+            "cd new; git checkout -q main; git checkout -qb work; commit 0300 three",
+        ),
+        ("new", "cd new; commit 0400 amended --amend"),
+        (
+            "new",
+            "cd new; git checkout -q main; git merge -q --squash work; commit 0500 amended",
+        ),
+        ("new", "cd new; git checkout -qb review; commit 0600 four"),
+        (
+            "pulled",
+            "cd new; git checkout -q main; git merge -q --squash review; commit 0700 reviewed; git clone -q . ../pulled
+            cd ../pulled; commit 0800 five",
+        ),
+        (
+            "shallow",
+            "cd pulled; commit 0900 six; git clone -q --depth 1 file://$PWD ../shallow",
+        ),
+        ("plain", "true"),
+    ]) {
+        git(script);
         from(checkout, version).run(&["apply"], 0);
     }
+}
+
+pub(super) fn port_in_use_fails_a_reload(bed: &Bed) {
+    let server = Server::new(bed);
+    server
+        .changed("taken-port", 1)
+        .run(&["apply"], 4)
+        .assert_output_contains("nginx keeps its old settings");
+    server.sh("systemctl restart nginx");
+    assert_eq!(server.served_version(), Some(0));
 }
 
 pub(super) fn login_is_tested_with_its_new_password(bed: &Bed) {

@@ -5,8 +5,8 @@ use super::host_run::{RunRequest, Secrets};
 use super::in_lab::non_empty_variable;
 use crate::model::Redactor;
 use crate::plan::Stamp;
-use crate::state::Checkout;
 use crate::state::history::{Commit, RunOrigin};
+use crate::state::{Checkout, ListedCommit};
 use std::io::Read as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -36,12 +36,59 @@ static CHECKOUT: LazyLock<Option<Checkout>> = LazyLock::new(|| {
     directory
         .ancestors()
         .find(|parent| parent.join("Cargo.toml").exists())?;
-    let list = String::from_utf8(git(&["rev-list", "--timestamp", MAX_ANCESTORS, "HEAD", "--"])?).ok()?;
-
-    let commits: Vec<(&str, &str)> = list.lines().filter_map(|line| line.split_once(' ')).collect();
-    let time = commits.first()?.0.parse().ok()?;
-    Some(Checkout::new(commits.iter().map(|(_, id)| *id), time))
+    read_checkout()
 });
+
+fn read_checkout() -> Option<Checkout> {
+    let ask = |words: &[&str]| String::from_utf8(git(words)?).ok();
+    let format = "--format=%H %T %ct %D";
+    let list = ask(&[
+        "log",
+        "--no-show-signature",
+        "--decorate=full",
+        format,
+        MAX_ANCESTORS,
+        "HEAD",
+        "--",
+    ])?;
+    let newest = list.lines().next()?;
+    let branch = newest
+        .split_once("HEAD -> refs/heads/")
+        .and_then(|(_, names)| names.split(',').next());
+
+    // A commit that a remote has needs no further calls.
+    let (mut unshared, mut replaced) = (String::new(), String::new());
+    if !newest.contains(" refs/remotes/") {
+        let own = format!("--exclude={}", branch.unwrap_or("HEAD"));
+        unshared = ask(&[
+            "rev-list",
+            MAX_ANCESTORS,
+            "HEAD",
+            "--not",
+            &own,
+            "--branches",
+            "--remotes",
+            "--",
+        ])?;
+        let former =
+            branch.and_then(|name| ask(&["rev-list", "-g", MAX_ANCESTORS, &format!("refs/heads/{name}"), "--"]));
+        replaced = former.unwrap_or_default();
+    }
+
+    let commits = list.lines().filter_map(|line| {
+        let mut words = line.split(' ');
+        let (id, tree, time) = (words.next()?, words.next()?, words.next()?.parse().ok()?);
+        let is_shared = !unshared.contains(id);
+        Some(ListedCommit {
+            id,
+            tree,
+            time,
+            is_shared,
+        })
+    });
+    let replaced: Vec<_> = replaced.lines().filter(|id| !list.contains(id)).collect();
+    Checkout::new(&commits.collect::<Vec<_>>(), &replaced)
+}
 
 /// Returns the commit of the definition with its newest ancestors, or `None` without Git.
 pub(super) fn checkout() -> Option<Checkout> {

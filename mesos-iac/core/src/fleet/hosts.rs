@@ -255,7 +255,7 @@ struct HostRun<'a> {
     sent: &'a Rc<SentBytes>,
     /// Notified when the host asks the controller to test a new login.
     test_request: &'a Notify,
-    /// True if the host may have kept its changes, because it was told that a new login works.
+    /// True if the host may have kept its changes, because its test of a new login has passed.
     has_passed_test: &'a Cell<bool>,
     /// True if the host has sent events that the controller must acknowledge. Without an acknowledgment, the host
     /// assumes that the events were lost, and keeps them to report in the next run.

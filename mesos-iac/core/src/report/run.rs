@@ -50,6 +50,8 @@ pub struct RunReporter<W> {
     treatment: Treatment,
 }
 
+const CONFIRMED: &str = "a new login works; the changes are kept";
+
 /// Maximum width of the column with host names, in characters.
 const MAX_HOST_COLUMN_WIDTH: usize = 40;
 
@@ -162,6 +164,8 @@ impl<W: Write> RunReporter<W> {
     /// Prints the queued lines, each with the hosts that reported it.
     fn flush_queued_lines(&mut self) -> io::Result<()> {
         let mut lines = self.fold.as_mut().map(LineMerger::take).unwrap_or_default();
+        // A merged line has the place of its first host, but no change of another host may follow this one.
+        lines.sort_by_key(|merged| merged.line.text == CONFIRMED);
         for line in &mut lines {
             let position = |host: &HostName| self.order.iter().position(|other| other == host);
             line.hosts.sort_by_cached_key(position);
@@ -377,6 +381,7 @@ impl<W: Write> RunReporter<W> {
                 actions,
                 is_whole,
             } => {
+                self.flush_queued_lines()?;
                 let result = if *is_whole {
                     "the run is reverted"
                 } else {
@@ -557,11 +562,7 @@ impl<W: Write> Reporter for RunReporter<W> {
             | FleetEvent::AgentUploaded { .. }
             | FleetEvent::HostWelcomed { .. }
             | FleetEvent::HostReplied { .. } => Ok(()),
-            FleetEvent::HostConfirmed { host } => self.queue_line(
-                host,
-                &paint.green("confirm "),
-                "a new login works; the changes are kept",
-            ),
+            FleetEvent::HostConfirmed { host } => self.queue_line(host, &paint.green("confirm "), CONFIRMED),
             FleetEvent::HostAlive { host } => self.report_progress(host),
             FleetEvent::Host { host, event } => {
                 let sandbox = self.sandbox.as_mut();

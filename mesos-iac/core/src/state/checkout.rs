@@ -13,21 +13,47 @@ const FILE_NAME: &str = "checkout-1.json";
 const ID_LENGTH: usize = 10;
 
 /// A commit, with enough of its past to compare it on a host, which has no Git repository.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkout {
     /// The commit, followed by its newest ancestors.
     commits: Vec<String>,
     /// Time of the commit, in seconds since 1970.
     time: u64,
+    /// Time of the newest of `commits` that another branch or a remote has. A commit on top of a stale checkout does
+    /// not make it current.
+    shared_time: u64,
+    /// The trees of the commit and of its unshared ancestors. A squashed branch has the tree of its last commit.
+    trees: Vec<String>,
+    /// The former commits of the branch, such as those before a rebase.
+    replaced: Vec<String>,
+}
+
+/// A commit as Git lists it.
+pub(crate) struct ListedCommit<'c> {
+    pub(crate) id: &'c str,
+    pub(crate) tree: &'c str,
+    pub(crate) time: u64,
+    pub(crate) is_shared: bool,
+}
+
+fn shorten(id: &str) -> String {
+    id.chars().take(ID_LENGTH).collect()
 }
 
 impl Checkout {
-    pub(crate) fn new<'c>(commits: impl IntoIterator<Item = &'c str>, time: u64) -> Self {
-        let commits = commits.into_iter().map(|id| id.chars().take(ID_LENGTH).collect());
-        Self {
-            commits: commits.collect(),
-            time,
-        }
+    /// Takes the commits from the newest one.
+    pub(crate) fn new(commits: &[ListedCommit<'_>], replaced: &[&str]) -> Option<Self> {
+        let newest = commits.first()?;
+        let with_trees = commits
+            .iter()
+            .filter(|commit| commit.id == newest.id || !commit.is_shared);
+        Some(Self {
+            commits: commits.iter().map(|commit| shorten(commit.id)).collect(),
+            time: newest.time,
+            shared_time: commits.iter().find(|commit| commit.is_shared).unwrap_or(newest).time,
+            trees: with_trees.map(|commit| shorten(commit.tree)).collect(),
+            replaced: replaced.iter().copied().map(shorten).collect(),
+        })
     }
 
     fn contains(&self, other: &Self) -> bool {
@@ -36,13 +62,16 @@ impl Checkout {
 
     /// If neither commit contains the other, as after a squash or in a shallow clone, their times decide.
     fn is_older_than(&self, other: &Self) -> bool {
-        !self.contains(other) && (other.contains(self) || self.time < other.time)
+        let is_rewritten = other.commits.first().is_some_and(|id| self.replaced.contains(id))
+            || other.trees.first().is_some_and(|tree| self.trees.contains(tree));
+        let time = if is_rewritten { self.time } else { self.shared_time };
+        !self.contains(other) && (other.contains(self) || time < other.time)
     }
 
     /// Records this checkout as that of the last run. The caller must hold the host's lock.
     ///
     /// # Errors
-    /// The last run had a newer commit, and `undoes` is not set.
+    /// The checkout lacks the work of the last run, and `undoes` is not set.
     pub(crate) fn replace_last(&self, state: &Path, undoes: bool) -> Result<(), StateError> {
         let path = state.join(FILE_NAME);
         let stored = disk::read(&path)?.and_then(|json| serde_json::from_slice::<Self>(&json).ok());
@@ -53,7 +82,11 @@ impl Checkout {
         // The history of 0.1 lacks the time of a commit, but no commit is younger than its run.
         let last = stored.or_else(|| {
             let origin = HistoryDirectory::new(state, false).last_push()?;
-            Some(Self::new([origin.commit?.id.as_str()], origin.time / 1000))
+            Some(Self {
+                commits: vec![shorten(&origin.commit?.id)],
+                time: origin.time / 1000,
+                ..Self::default()
+            })
         });
         if let Some(last) = last.filter(|last| !undoes && self.is_older_than(last)) {
             let [own, last] = [self, &last].map(|checkout| checkout.commits.first().cloned().unwrap_or_default());
@@ -65,11 +98,19 @@ impl Checkout {
 
 #[cfg(test)]
 mod tests {
-    use super::Checkout;
+    use super::{Checkout, ListedCommit};
 
     #[test]
     fn ancestry_decides_before_time() {
-        let checkout = |commits: &str, time| Checkout::new(commits.split(' '), time);
+        let checkout = |commits: &str, time| {
+            let commits = commits.split(' ').map(|id| ListedCommit {
+                id,
+                tree: id,
+                time,
+                is_shared: true,
+            });
+            Checkout::new(&commits.collect::<Vec<_>>(), &[]).unwrap()
+        };
         let last = checkout("c b a", 20);
         for (commits, time, is_older) in [
             ("c b a", 20, false),

@@ -53,7 +53,7 @@ pub enum StateError {
     },
     /// The checkout is older than the commit of the host's last run.
     #[error(
-        "cannot apply commit {}: the last run on the host had the newer commit {}",
+        "cannot apply commit {}: it lacks commit {} of the last run on the host",
         visible(own),
         visible(last)
     )]
@@ -128,7 +128,7 @@ impl StateError {
                 "move the file to another directory and try again; only the content of this \
                  file is lost"
             }
-            Self::OlderCheckout { .. } => "update the checkout, or add `--undo` to go back to the older commit",
+            Self::OlderCheckout { .. } => "pull or merge that commit, or add `--undo` to take its changes back",
             Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
             Self::Io { .. } => "check the disk of the host, and try again",
         }

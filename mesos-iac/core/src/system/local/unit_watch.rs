@@ -32,6 +32,9 @@ const MIN_WORK_TIME: Duration = Duration::from_secs(1);
 /// Limit on the further time in which a watch waits for a process that gets too little processor time.
 const MAX_STARVED_TIME: Duration = Duration::from_secs(60);
 
+/// Time for which a resting nginx may start no worker after a reload. It tries a port for 2.5 seconds.
+const MAX_FORK_TIME: Duration = Duration::from_secs(6);
+
 /// Unit of the times in `/proc`.
 const TICK_MILLISECONDS: u64 = 10;
 
@@ -94,6 +97,8 @@ pub(super) struct Watch<'w> {
     time: Duration,
     ends_when_idle: bool,
     restarts_before: Option<u32>,
+    /// The workers before a reload of nginx, which shows its success only by new ones.
+    old_workers: Option<Vec<u32>>,
     /// True if only a failure counts, because the unit need not keep running.
     may_end: bool,
     /// The watches of the units that do the work of a unit without a process.
@@ -141,8 +146,8 @@ impl<'w> Watch<'w> {
         since: SystemTime,
         declared_time: Option<Duration>,
     ) -> Result<(Self, bool)> {
-        let names = ["Type", "NRestarts"].map(|name| (SERVICE_INTERFACE, name));
-        let [service_type, restarts] = systemd.optional_properties(unit, names)?;
+        let names = ["Type", "NRestarts", "MainPID"].map(|name| (SERVICE_INTERFACE, name));
+        let [service_type, restarts, main] = systemd.optional_properties(unit, names)?;
         let has_process = matches!(service_type, Value::Text(name) if name != "oneshot");
         let restarts_before = into_number(restarts);
         let time = match disturbance {
@@ -156,6 +161,7 @@ impl<'w> Watch<'w> {
             }
             Disturbance::Start | Disturbance::Reload => declared_time.unwrap_or(WATCH_TIME),
         };
+        let reloads_nginx = |main: &u32| disturbance == Disturbance::Reload && !time.is_zero() && is_nginx(*main);
         let watch = Self {
             systemd,
             unit: unit.to_owned(),
@@ -165,6 +171,10 @@ impl<'w> Watch<'w> {
             // Only a new listener shows that a program has read its configuration.
             ends_when_idle: declared_time.is_none() && disturbance == Disturbance::Start,
             restarts_before,
+            old_workers: into_number(main)
+                .filter(reloads_nginx)
+                .map(children_of)
+                .filter(|old| !old.is_empty()),
             may_end: false,
             parts: Vec::new(),
         };
@@ -204,10 +214,38 @@ impl<'w> Watch<'w> {
         if self.systemd.keeps_failing(&self.unit)? {
             return Err(self.error("failed"));
         }
+        if !self.await_new_workers()? {
+            let hint = "nginx keeps its old settings; its error log has the reason, such as a port in use";
+            return Err(SystemError::Other(format!(
+                "{}\n{hint}",
+                self.error("started no worker")
+            )));
+        }
         match self.disturbance == Disturbance::Reload && self.reports_failed_reload()? {
             true => Err(self.error("reported a failure")),
             false => Ok(()),
         }
+    }
+
+    /// Returns `false` if the old workers remain the only ones.
+    fn await_new_workers(&self) -> Result<bool> {
+        let Some(old) = &self.old_workers else {
+            return Ok(true);
+        };
+        let Some(main) = self.sample()?.main_process else {
+            return Ok(true);
+        };
+        let (mut remaining, deadline) = (MAX_FORK_TIME, Instant::now() + MAX_STARVED_TIME);
+        while children_of(main).iter().all(|worker| old.contains(worker)) {
+            if remaining.is_zero() || Instant::now() >= deadline {
+                return Ok(false);
+            }
+            std::thread::sleep(POLL_INTERVAL);
+            if has_state(main, 'S') {
+                remaining = remaining.saturating_sub(POLL_INTERVAL);
+            }
+        }
+        Ok(true)
     }
 
     /// Reads the status and the log of the daemon. For systemd, a reload by a signal always succeeds.
@@ -321,11 +359,10 @@ impl<'w> Watch<'w> {
 
     /// Returns the children of a main process that reloads. PHP reads its configuration only after they have ended.
     fn workers_of(&self, main: u32) -> Vec<u32> {
-        if self.disturbance != Disturbance::Reload {
-            return Vec::new();
+        match self.disturbance {
+            Disturbance::Reload => children_of(main),
+            _ => Vec::new(),
         }
-        let children = std::fs::read_to_string(format!("/proc/{main}/task/{main}/children")).unwrap_or_default();
-        children.split(' ').filter_map(|id| id.parse().ok()).collect()
     }
 
     fn sample(&self) -> Result<Sample> {
@@ -342,6 +379,15 @@ impl<'w> Watch<'w> {
         let reason = journal.unwrap_or_else(|| "it wrote nothing to the journal".to_owned());
         SystemError::Other(format!("{} {verb} {moment}:\n{reason}", self.unit))
     }
+}
+
+fn children_of(main: u32) -> Vec<u32> {
+    let children = std::fs::read_to_string(format!("/proc/{main}/task/{main}/children")).unwrap_or_default();
+    children.split(' ').filter_map(|id| id.parse().ok()).collect()
+}
+
+fn is_nginx(main: u32) -> bool {
+    std::fs::read(format!("/proc/{main}/cmdline")).is_ok_and(|title| title.starts_with(b"nginx: master process"))
 }
 
 impl Systemd {
