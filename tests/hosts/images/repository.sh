@@ -65,8 +65,8 @@ download_closure() {
     local -a together=() download=(in_root "$root" apt-get --assume-yes --no-install-recommends --download-only
         --reinstall -o Acquire::Retries=3 install)
     for name in "${@:3}"; do
-        # Download zypper separately, because it conflicts with dnf-plugins-core.
-        if [[ $name == zypper ]]; then "${download[@]}" "$name"; else together+=("$name"); fi
+        # zypper conflicts with dnf-plugins-core, and timesyncd with chrony.
+        if [[ $name == zypper || $name == systemd-timesyncd ]]; then "${download[@]}" "$name"; else together+=("$name"); fi
         # Use the default-jre fixture, because Debian's default-jre would pull in desktop libraries.
         if [[ $name == zookeeper ]]; then together+=("/srv/apt/$(cd "$repository" && echo default-jre_*.deb)"); fi
     done

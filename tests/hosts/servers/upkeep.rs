@@ -109,7 +109,9 @@ fn ssh_survives_socket_activation(host: &Host<'_>) {
     host.start_with("");
     host.roles("ssh").set("ssh.ports=[22]").apply();
     host.sh("echo 'Port 2222' >/etc/ssh/sshd_config.d/other.conf");
-    host.roles("ssh").stops("would leave port 22");
+    host.roles("ssh")
+        .run(&["apply", "--confirm=10s"], 4)
+        .assert_output_contains("a new login works again");
     host.sh("rm /etc/ssh/sshd_config.d/other.conf");
     host.roles("ssh").apply();
 
@@ -146,7 +148,8 @@ fn login_of_the_run_stays_possible(host: &Host<'_>) {
     }
     host.roles("ssh")
         .set(r#"ssh.options={"AllowGroups": "staff"}"#)
-        .stops("root is the login of the host");
+        .run(&["apply"], 4)
+        .assert_output_contains("a new login works again");
 
     let (network, _) = host.address().split_once('.').unwrap();
     host.roles("firewall")

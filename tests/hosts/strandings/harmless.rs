@@ -131,7 +131,13 @@ pub(super) fn file_follows_the_password_of_the_login(bed: &Bed) {
     let apply = |mistake: &str, version, password, status| {
         let program = server.changed(&format!("new-password+password-file+{mistake}"), version);
         program.with_env_var("NEW_PASSWORD", password).run(&["apply"], status);
-        server.sh("runuser -u nosudo -- su deploy -c true </etc/deploy.password && cat /etc/deploy.password")
+        let check = "(cat /etc/deploy.password; echo) | runuser -u nosudo -- su deploy -c true";
+        assert!(
+            server.succeeds(check),
+            "{password}: {}",
+            server.sh("cat /etc/deploy.password")
+        );
+        server.sh("cat /etc/deploy.password")
     };
     assert_eq!(apply("", 0, "first-secret", 0), "first-secret");
     assert_eq!(apply("deny", 0, "second-secret", 4), "first-secret");

@@ -28,7 +28,7 @@ use crate::fleet::{
     Access, FleetEvent, FleetOptions, HostResult, HostTask, LargeTexts, Mirrors, QueuedTask, SandboxRun, SecretError,
     Stop, run_hosts_with_coordinator,
 };
-use crate::model::{Catalog, UnfitSecret};
+use crate::model::{Catalog, Effect, Entry, UnfitSecret};
 use crate::plan::{Inspection, Plan, SavedPlan, lasting_text};
 use crate::report::{
     Declared, JsonReporter, Overview, Reporter, RunReporter, SandboxSummary, Tally, View, record_planned_turn,
@@ -162,7 +162,7 @@ struct HostsAndSecrets<'r> {
     origin: Option<RunOrigin>,
     texts: LargeTexts,
     /// The hosts whose accounts receive each secret.
-    accounts: BTreeMap<SecretSource, BTreeSet<&'r HostName>>,
+    accounts: BTreeMap<SecretSource, Vec<(&'r HostName, &'r Entry)>>,
 }
 
 impl HostsAndSecrets<'_> {
@@ -172,10 +172,14 @@ impl HostsAndSecrets<'_> {
             .resources()
             .filter(|_| !self.accounts.is_empty())
             .flat_map(crate::converge::stored_secrets);
+        // A file logs in to the user of its own host, even if other hosts have the same user.
+        let is_own_user = |entry: &Entry| {
+            let writes = entry.resource.behavior().effects().writes;
+            writes.iter().any(|effect| matches!(effect, Effect::User(_))) && catalog.entry(&entry.id).is_some()
+        };
         let is_shared = |source: &SecretSource| {
-            self.accounts
-                .get(source)
-                .is_some_and(|hosts| hosts.iter().any(|host| **host != catalog.host))
+            let mut accounts = self.accounts.get(source).into_iter().flatten();
+            accounts.any(|(host, entry)| **host != catalog.host && !is_own_user(entry))
         };
         own.filter(is_shared).collect_tree()
     }
@@ -302,11 +306,13 @@ impl HostRun<'_> {
         )?;
         let origin = describe_run(self.session.terminal.environment, request, &secrets);
 
-        let mut accounts = BTreeMap::<_, BTreeSet<_>>::new();
+        let mut accounts = BTreeMap::<_, Vec<_>>::new();
         if request.mode == Mode::Apply && !secrets.is_empty() {
             for host in &self.session.compiled.hosts {
-                for source in host.catalog.resources().flat_map(secrets_of_account) {
-                    accounts.entry(source).or_default().insert(host.name());
+                for entry in host.catalog.resources() {
+                    for source in secrets_of_account(entry) {
+                        accounts.entry(source).or_default().push((host.name(), entry));
+                    }
                 }
             }
         }

@@ -29,6 +29,7 @@ pub struct Checkout {
 }
 
 /// A commit as Git lists it.
+#[cfg(feature = "controller")]
 pub(crate) struct ListedCommit<'c> {
     pub(crate) id: &'c str,
     pub(crate) tree: &'c str,
@@ -42,6 +43,7 @@ fn shorten(id: &str) -> String {
 
 impl Checkout {
     /// Takes the commits from the newest one.
+    #[cfg(feature = "controller")]
     pub(crate) fn new(commits: &[ListedCommit<'_>], replaced: &[&str]) -> Option<Self> {
         let newest = commits.first()?;
         let with_trees = commits
@@ -96,7 +98,7 @@ impl Checkout {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "controller"))]
 mod tests {
     use super::{Checkout, ListedCommit};
 

@@ -27,6 +27,7 @@ mod undo;
 mod undo_step;
 
 pub use checkout::Checkout;
+#[cfg(feature = "controller")]
 pub(crate) use checkout::ListedCommit;
 pub use error::{Mismatch, StateError};
 pub(crate) use key::HostDigestKey;

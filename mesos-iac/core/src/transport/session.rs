@@ -8,6 +8,7 @@ use super::route::Route;
 use super::target::{Method, SshOptions, Target};
 
 /// A session in which commands can be run on a host.
+#[expect(clippy::large_enum_variant, reason = "a host has only one session")]
 pub enum Session {
     /// An open SSH connection that uses libssh2 inside this process.
     Libssh2(Libssh2Session),
