@@ -197,7 +197,7 @@ fn file_from_before_its_package_is_found(host: &Host<'_>) {
 fn command_imports_without_another_agent(host: &Host<'_>) {
     host.sh("sleep 2; echo 'workers 7' >/etc/shop.conf");
     let (address, library) = (host.bed.address(host.name), repository().to_str().unwrap());
-    Program::new(host.bed, &command_program())
+    Program::new(host.bed, command_program())
         .without_agent()
         .run(&["import", "hosts", address, "--into", "shop", "--path", library], 0);
 

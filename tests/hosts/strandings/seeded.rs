@@ -78,7 +78,8 @@ impl Round {
         }
         // Under the usual limit, each closed port would cost half a minute. With that option, 0.1.4 would test the login.
         let limit = (program.file == builds::clusters()).then_some("--confirm=20s");
-        let running = program.start(&Vec::from_iter(["apply", "--prune"].into_iter().chain(limit)));
+        let words: Vec<_> = ["apply", "--prune"].into_iter().chain(limit).collect();
+        let running = program.start(&words);
         if self.accident.is_some() {
             sleep(usual_time * self.moment / 100);
         }
