@@ -59,6 +59,7 @@ pub(super) fn older_checkout_needs_undo(bed: &Bed) {
     let from = |checkout, version| server.changed("", version).in_directory(&bed.path(checkout));
     let assert_is_refused = |checkout| {
         let before = server.sh("cat /srv/data/version");
+        from(checkout, 99).run(&["plan"], 0).assert_output_contains("--undo");
         from(checkout, 99).run(&["apply"], 4).assert_output_contains("--undo");
         assert_eq!(server.sh("cat /srv/data/version"), before);
     };
@@ -100,6 +101,25 @@ pub(super) fn older_checkout_needs_undo(bed: &Bed) {
         git(script);
         from(checkout, version).run(&["apply"], 0);
     }
+
+    // A colleague pushes a new commit to a stale branch.
+    git(
+        "git clone -q --bare pulled origin.git; git clone -q origin.git ci; git clone -q origin.git stale
+        cd ci; commit 1000 leaver; git push -q
+        cd ../stale; git checkout -qb topic; commit 1100 topic; git push -q origin topic",
+    );
+    from("ci", 10).run(&["apply"], 0);
+    assert_is_refused("stale");
+    git("cd stale; git fetch -q");
+    assert_is_refused("stale");
+    git("cd stale; git merge -q --no-commit origin/main; commit 1200 merged; git push -q origin topic");
+    from("stale", 11).run(&["apply"], 0);
+
+    // The main branch moves on before it gets the squashed branch.
+    git(
+        "cd ci; commit 1300 other; git fetch -q; git merge -q --squash origin/topic; commit 1400 squashed; git push -q",
+    );
+    from("ci", 12).run(&["apply"], 0);
 }
 
 pub(super) fn port_in_use_fails_a_reload(bed: &Bed) {

@@ -29,6 +29,9 @@ static COMMIT: LazyLock<Option<Commit>> = LazyLock::new(|| match name_from_varia
 /// Number of commits that hosts get to compare two checkouts. Beyond them, the times of the commits decide.
 const MAX_ANCESTORS: &str = "--max-count=50";
 
+/// Patterns for the main branch of a remote.
+const MAINLINES: [&str; 3] = ["--remotes=*/HEAD", "--remotes=*/main", "--remotes=*/master"];
+
 static CHECKOUT: LazyLock<Option<Checkout>> = LazyLock::new(|| {
     let directory = find_checkout()?;
     directory.ancestors().find(|parent| parent.join(".git").exists())?;
@@ -75,15 +78,24 @@ fn read_checkout() -> Option<Checkout> {
         replaced = former.unwrap_or_default();
     }
 
+    let is_tip_of_mainline = newest.split([' ', ',']).any(|name| {
+        let branch = name.strip_prefix("refs/remotes/").and_then(|name| name.split_once('/'));
+        matches!(branch, Some((_, "HEAD" | "main" | "master")))
+    });
+    let off_mainline = match is_tip_of_mainline {
+        true => String::new(),
+        false => ask(&[&["rev-list", MAX_ANCESTORS, "HEAD", "--not"][..], &MAINLINES, &["--"]].concat())?,
+    };
+
     let commits = list.lines().filter_map(|line| {
         let mut words = line.split(' ');
         let (id, tree, time) = (words.next()?, words.next()?, words.next()?.parse().ok()?);
-        let is_shared = !unshared.contains(id);
         Some(ListedCommit {
             id,
             tree,
             time,
-            is_shared,
+            is_shared: !unshared.contains(id),
+            is_on_mainline: !off_mainline.contains(id),
         })
     });
     let replaced: Vec<_> = replaced.lines().filter(|id| !list.contains(id)).collect();

@@ -26,6 +26,8 @@ pub struct Checkout {
     trees: Vec<String>,
     /// The former commits of the branch, such as those before a rebase.
     replaced: Vec<String>,
+    /// The newest of `commits` that is on the main branch of a remote, with its time. No squash rewrites that branch.
+    mainline: Option<(String, u64)>,
 }
 
 /// A commit as Git lists it.
@@ -35,6 +37,7 @@ pub(crate) struct ListedCommit<'c> {
     pub(crate) tree: &'c str,
     pub(crate) time: u64,
     pub(crate) is_shared: bool,
+    pub(crate) is_on_mainline: bool,
 }
 
 fn shorten(id: &str) -> String {
@@ -49,12 +52,14 @@ impl Checkout {
         let with_trees = commits
             .iter()
             .filter(|commit| commit.id == newest.id || !commit.is_shared);
+        let mainline = commits.iter().find(|commit| commit.is_on_mainline);
         Some(Self {
             commits: commits.iter().map(|commit| shorten(commit.id)).collect(),
             time: newest.time,
             shared_time: commits.iter().find(|commit| commit.is_shared).unwrap_or(newest).time,
             trees: with_trees.map(|commit| shorten(commit.tree)).collect(),
             replaced: replaced.iter().copied().map(shorten).collect(),
+            mainline: mainline.map(|commit| (shorten(commit.id), commit.time)),
         })
     }
 
@@ -62,27 +67,27 @@ impl Checkout {
         other.commits.first().is_some_and(|id| self.commits.contains(id))
     }
 
+    /// Returns whether this checkout has left the main branch before `other` did.
+    fn has_forked_before(&self, other: &Self) -> bool {
+        let mainlines = self.mainline.as_ref().zip(other.mainline.as_ref());
+        mainlines.is_some_and(|((_, own_time), (id, time))| own_time < time && !self.commits.contains(id))
+    }
+
     /// If neither commit contains the other, as after a squash or in a shallow clone, their times decide.
     fn is_older_than(&self, other: &Self) -> bool {
         let is_rewritten = other.commits.first().is_some_and(|id| self.replaced.contains(id))
             || other.trees.first().is_some_and(|tree| self.trees.contains(tree));
         let time = if is_rewritten { self.time } else { self.shared_time };
-        !self.contains(other) && (other.contains(self) || time < other.time)
+        !self.contains(other) && (other.contains(self) || time < other.time || self.has_forked_before(other))
     }
 
-    /// Records this checkout as that of the last run. The caller must hold the host's lock.
+    /// Compares this checkout with that of the last run.
     ///
     /// # Errors
-    /// The checkout lacks the work of the last run, and `undoes` is not set.
-    pub(crate) fn replace_last(&self, state: &Path, undoes: bool) -> Result<(), StateError> {
-        let path = state.join(FILE_NAME);
-        let stored = disk::read(&path)?.and_then(|json| serde_json::from_slice::<Self>(&json).ok());
-        if stored.as_ref() == Some(self) {
-            return Ok(());
-        }
-
+    /// The checkout lacks the work of that run.
+    pub(crate) fn require_current(&self, state: &Path) -> Result<(), StateError> {
         // The history of 0.1 lacks the time of a commit, but no commit is younger than its run.
-        let last = stored.or_else(|| {
+        let last = Self::read(state)?.or_else(|| {
             let origin = HistoryDirectory::new(state, false).last_push()?;
             Some(Self {
                 commits: vec![shorten(&origin.commit?.id)],
@@ -90,11 +95,29 @@ impl Checkout {
                 ..Self::default()
             })
         });
-        if let Some(last) = last.filter(|last| !undoes && self.is_older_than(last)) {
-            let [own, last] = [self, &last].map(|checkout| checkout.commits.first().cloned().unwrap_or_default());
-            return Err(StateError::OlderCheckout { own, last });
+        let Some(last) = last.filter(|last| self.is_older_than(last)) else {
+            return Ok(());
+        };
+        let [own, last] = [self, &last].map(|checkout| checkout.commits.first().cloned().unwrap_or_default());
+        Err(StateError::OlderCheckout { own, last })
+    }
+
+    /// Records this checkout as that of the last run. The caller must hold the host's lock.
+    ///
+    /// # Errors
+    /// The checkout lacks the work of the last run, and `undoes` is not set.
+    pub(crate) fn replace_last(&self, state: &Path, undoes: bool) -> Result<(), StateError> {
+        if Self::read(state)?.as_ref() == Some(self) {
+            return Ok(());
         }
-        disk::replace_atomically(&path, &serde_json::to_vec(self).unwrap_or_default())
+        if !undoes {
+            self.require_current(state)?;
+        }
+        disk::replace_atomically(&state.join(FILE_NAME), &serde_json::to_vec(self).unwrap_or_default())
+    }
+
+    fn read(state: &Path) -> Result<Option<Self>, StateError> {
+        Ok(disk::read(&state.join(FILE_NAME))?.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 }
 
@@ -110,6 +133,7 @@ mod tests {
                 tree: id,
                 time,
                 is_shared: true,
+                is_on_mainline: false,
             });
             Checkout::new(&commits.collect::<Vec<_>>(), &[]).unwrap()
         };
