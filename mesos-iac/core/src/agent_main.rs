@@ -1,6 +1,8 @@
 //! Entry point of the agent.
 
-use crate::agent::{Machinery, TRACE_VARIABLE, revert_at_boot, revert_unless_confirmed, serve};
+use crate::agent::{
+    Machinery, TRACE_VARIABLE, restore_failed_services, revert_at_boot, revert_unless_confirmed, serve,
+};
 use crate::model::{Control, Facts, ReadSystem as _, System, SystemError, registry};
 use crate::pull::client;
 use crate::state::STATE_DIRECTORY;
@@ -80,6 +82,7 @@ macro_rules! agent_command {
 ///
 /// * `agent` serves a controller over standard input and output.
 /// * `guard` and `undo` revert an unconfirmed run. The host starts these commands by itself.
+/// * `guard-services` restores the files of services after the death of the agent that has started it.
 /// * `kinds` prints the resource kinds of the agent with their versions, as JSON.
 /// * `--describe-fresh-host` lists the files and accounts of a lab host, for `--against-lab`.
 /// * `--pull-client COMMAND` runs a command of a host that pulls. Those for people also have short names.
@@ -124,6 +127,9 @@ pub(crate) fn run_as_agent() -> Option<ExitCode> {
         })),
         "guard" => Some(without_core_dumps(|| {
             report_result(revert_unless_confirmed(&LocalMachine))
+        })),
+        "guard-services" => Some(without_core_dumps(|| {
+            report_result(restore_failed_services(std::io::stdin(), &LocalMachine))
         })),
         "undo" => Some(without_core_dumps(|| report_result(revert_at_boot(&LocalMachine)))),
         crate::survey::FRESH_ARGUMENT => {

@@ -25,6 +25,9 @@ pub(crate) fn groups() -> Vec<Group> {
         with_tests!(Group::new("last_release", HOST), on seeded: seeds_strand_a_host_with_0_1_4).prepare(|| {
             seeded::earlier_program();
         }),
+        with_tests!(Group::new("upgrade", HOST), on unfinished: unconfirmed_run_of_0_1_4_is_reverted).prepare(|| {
+            seeded::earlier_program();
+        }),
         with_tests!(Group::new("harmless", HOST), on harmless:
             declared_login_replaces_that_of_the_run,
             mode_of_a_large_file_changes,
@@ -49,6 +52,7 @@ pub(crate) fn groups() -> Vec<Group> {
             commands_share_no_mark,
             only_if_still_prevents_a_command,
             killed_command_runs_again,
+            service_survives_a_kill_during_its_restart,
             second_interrupt_ends_a_command,
             lost_connection_ends_a_command_in_time,
             interrupt_ends_the_wait_for_dpkg,

@@ -108,9 +108,7 @@ impl Round {
         server.wait_until_idle();
         server.sh("rm -f /srv/data/filler");
         check(server.admits_operator(), "the operator is locked out")?;
-        // Only the agent can restore a rejected file. If it dies before that, the next run does.
-        let has_no_restorer = self.accident == Some(Accident::KilledAgent) && self.mistake == Some("site-typo");
-        check(has_no_restorer || server.served_version().is_some(), "the site is down")?;
+        check(server.served_version().is_some(), "the site is down")?;
         match (self.mistake, self.accident) {
             // This rule also ends the open connection.
             (Some("closed"), None) => check(ran.status == Some(5), "the mistake has not failed the run")?,

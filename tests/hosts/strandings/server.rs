@@ -64,7 +64,7 @@ impl<'b> Server<'b> {
     #[track_caller]
     pub(super) fn wait_until_idle(&self) {
         self.wait_until(
-            "cd /var/lib/mesos-iac && flock -n lock test ! -e undo/armed.json && ! pgrep -f '[a-f0-9] agent$'",
+            "cd /var/lib/mesos-iac && flock -n lock test ! -e undo/armed.json && ! pgrep -f '[a-f0-9] (agent|guard-services)$'",
         );
     }
 

@@ -1,9 +1,11 @@
 //! Tests changes that fail or are cut off halfway.
 
 use super::HOST;
+use super::seeded::earlier_program;
 use super::server::{PATIENCE, Server};
 use crate::bed::{Bed, CUT, MEND};
-use crate::program::RunningProgram;
+use crate::builds;
+use crate::program::{Program, RunningProgram};
 use std::time::Duration;
 
 const KILL_AGENT: &str = "pkill -KILL -f '^/var/lib/mesos-iac/agents/.* agent$'";
@@ -73,6 +75,42 @@ pub(super) fn killed_command_runs_again(bed: &Bed) {
     server.sh(KILL_AGENT);
     running.wait();
     assert_next_run_finishes_the_dump(&server);
+}
+
+pub(super) fn service_survives_a_kill_during_its_restart(bed: &Bed) {
+    let server = Server::new(bed);
+    server.sh(
+        "mkdir -p /run/systemd/system/nginx.service.d; cd /run/systemd/system/nginx.service.d
+        printf '[Service]\nExecStopPost=sh -c \"[ -e /run/started ] || { touch /run/started; sleep 2; }\"\n' >slow.conf
+        systemctl daemon-reload",
+    );
+    for (changes, version, served) in [("site-typo", 1, 0), ("restart", 2, 2)] {
+        server.sh("rm -f /run/started; systemctl reset-failed nginx");
+        let running = server.changed(changes, version).start(&["apply"]);
+        server.wait_until("test -e /run/started");
+        server.sh(KILL_AGENT);
+        running.wait();
+        server.wait_until_idle();
+        server.wait_until("systemctl is-active nginx");
+        assert_eq!(server.served_version(), Some(served));
+    }
+    server.sh("rm -r /run/systemd/system/nginx.service.d; systemctl daemon-reload");
+}
+
+pub(super) fn unconfirmed_run_of_0_1_4_is_reverted(bed: &Bed) {
+    let program = Program::new(bed, earlier_program()).with_agent(&builds::earlier_release().agent);
+    let earlier = Server::with_program(bed, program);
+    let running = start_hanging_dump(&earlier, "dump+keys", &["apply", "--confirm=10m"]);
+    earlier.sh(&format!("systemctl stop 'mesos-iac-undo-*'; {KILL_AGENT}"));
+    running.kill();
+    earlier.sh("cd /var/lib/mesos-iac/undo; grep token armed.json && test -s steps");
+    assert!(!earlier.admits_operator());
+
+    let today = Program::cluster(bed, "strandings").with_options(["--inputs", &bed.inputs_file()]);
+    let ran = today.limit(HOST).run(&["apply", "--prune", "--user=root"], 0);
+    ran.assert_output_contains("so it was reverted");
+    ran.assert_output_contains("restored /home/deploy/.ssh/authorized_keys");
+    assert!(earlier.admits_operator());
 }
 
 pub(super) fn second_interrupt_ends_a_command(bed: &Bed) {

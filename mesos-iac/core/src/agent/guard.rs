@@ -4,7 +4,7 @@ use super::recorder::record_revert;
 use super::secret_record::SecretRecord;
 use super::serve::Machinery;
 use crate::converge::{Event, MAX_REVERT_ATTEMPTS, RESTORED, UndoOptions, pending_refresh, revert_unconfirmed};
-use crate::model::{LedgerRecord, RefreshAction, invoke};
+use crate::model::{LedgerRecord, RefreshAction, System, invoke};
 use crate::state::history::HistoryDirectory;
 use crate::state::{
     Armed, Hold, KeptReport, Reports, StateError, UndoAction, UndoLog, UndoStep, read_current_ledger, take_back,
@@ -89,13 +89,7 @@ fn revert_run(machine: &dyn Machinery, state: &Path, hold: &Hold, is_boot: bool)
             lines.push("rebooted, because the system had already read a restored file".to_owned());
         }
         lines.splice(0..0, messages);
-        SecretRecord::load(state, &*system);
-        let events = lines
-            .into_iter()
-            .map(|line| Event::Noted(system.redacted(line)))
-            .collect();
-        // Ignore an error in storing the report, because the revert itself is already complete.
-        Reports::of(state).keep(&KeptReport::new(who, began, events)).ok();
+        keep_report(state, &*system, who, began, lines);
     }
     system.end_guard().map_err(|error| error.to_string())?;
     if needs_reboot {
@@ -103,6 +97,15 @@ fn revert_run(machine: &dyn Machinery, state: &Path, hold: &Hold, is_boot: bool)
         system.run_checked(&reboot).map_err(|error| error.to_string())?;
     }
     Ok(())
+}
+
+/// Stores the report of a revert for the next run. Ignores an error, because the revert itself is complete.
+pub(super) fn keep_report(state: &Path, system: &dyn System, who: String, began: u64, lines: Vec<String>) {
+    SecretRecord::load(state, system);
+    let events = lines.into_iter().map(|line| Event::Noted(system.redacted(line)));
+    Reports::of(state)
+        .keep(&KeptReport::new(who, began, events.collect()))
+        .ok();
 }
 
 /// Returns whether a line of the report names a file that the system reads before the revert starts.

@@ -12,6 +12,7 @@ mod protocol;
 mod recorder;
 mod secret_record;
 mod serve;
+mod service_guard;
 mod unreported;
 pub(crate) mod uploads;
 mod work;
@@ -29,6 +30,7 @@ pub(crate) use protocol::{DEFAULT_TIME_LIMIT, Question, Reply};
 pub(crate) use recorder::Recording;
 pub use serve::{Machinery, serve};
 pub(crate) use serve::{check_hello, machine_id};
+pub(crate) use service_guard::restore_failed_services;
 pub(crate) use work::{RunContext, execute_run};
 
 /// Environment variable that makes the agent report its commands and times.

@@ -12,6 +12,7 @@ use crate::state::history::{Action, LogEntry, RecordedChange};
 use crate::state::{PathBefore, UndoAction, UndoRecord, UndoStep};
 use crate::words::{ResourceId, join_list};
 use std::collections::BTreeSet;
+use std::io::Write;
 
 /// The events of a run that decide about the saved files of services.
 #[derive(Default)]
@@ -22,11 +23,17 @@ pub(super) struct Fallbacks {
     pruned: Vec<ResourceId>,
     /// Installed packages whose version this run has changed.
     upgraded: BTreeSet<ResourceId>,
+    /// The process that restores the files if the agent dies.
+    guard: Option<Box<dyn Write>>,
 }
 
 impl Fallbacks {
     pub(super) fn record_refresh(&mut self, service: &ResourceId) {
         self.refreshed.insert(service.clone());
+    }
+
+    pub(super) fn end_guard(&mut self) {
+        self.guard = None;
     }
 
     /// Returns a package of `service` whose version this run has changed. The previous files may not fit it.
@@ -99,6 +106,20 @@ impl Run<'_, '_> {
     fn saved_for<'s>(&'s self, service: &'s ResourceId) -> impl Iterator<Item = &'s UndoRecord> {
         let records = self.store.undo.records().iter();
         records.filter(move |record| record.services.contains(service))
+    }
+
+    /// Lets another process restore the files of a service if the agent dies while the service rejects them.
+    pub(super) fn guard_service(&mut self, entry: &Entry) {
+        let has_saved_files = self.saved_for(&entry.id).next().is_some();
+        if !has_saved_files || self.options.keeps_failed || self.fallbacks.find_upgrade(entry).is_some() {
+            return;
+        }
+        let guard = self.fallbacks.guard.take();
+        self.fallbacks.guard = guard.or_else(|| self.system.start_service_guard());
+        if let Some(guard) = &mut self.fallbacks.guard {
+            // Without the guard, the next run restores the files.
+            writeln!(guard, "{}", entry.id.key).ok();
+        }
     }
 
     /// Restores the files of a failed service, and returns `failure` with the result. `action` makes the service read

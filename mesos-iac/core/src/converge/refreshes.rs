@@ -190,7 +190,10 @@ impl<'c> Run<'c, '_> {
             let preparation = preparation.and_then(|()| self.journal_refresh(entry, pending.action, timing));
             self.set_phase(&format!("{} {}", pending.action, entry.id));
             match preparation {
-                Ok(caused) => return Some(StartedRefresh { entry, pending, caused }),
+                Ok(caused) => {
+                    self.guard_service(entry);
+                    return Some(StartedRefresh { entry, pending, caused });
+                }
                 Err(reason) => {
                     self.failed.insert(&entry.id, &entry.id);
                     RefreshOutcome::Failed(reason)

@@ -1015,6 +1015,13 @@ pub trait System: ReadSystem {
         })
     }
 
+    /// Starts a separate process that restores the files of failed services if this process dies. It reads the name of
+    /// a service from each line, and ends when the result is dropped.
+    #[doc(hidden)]
+    fn start_service_guard(&self) -> Option<Box<dyn std::io::Write>> {
+        None
+    }
+
     /// Cancels the revert that `start_guard` scheduled for the next boot.
     ///
     /// # Errors

@@ -9,6 +9,9 @@ use super::selinux;
 use crate::file_lock::FileLock;
 use crate::model::{FileWrite, PathAttributes, SystemError};
 use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -139,6 +142,36 @@ ExecStart={program} undo
 WantedBy=sysinit.target
 "
     )
+}
+
+/// A child that acts when its input ends. Unlike a unit, it adds no noticeable time to each restart of a service.
+pub(super) struct ServiceGuard(Child);
+
+impl ServiceGuard {
+    pub(super) fn start() -> io::Result<Self> {
+        let mut guard = Command::new(std::env::current_exe()?);
+        guard.arg("guard-services").process_group(0);
+        guard.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        guard.spawn().map(Self)
+    }
+}
+
+impl Write for ServiceGuard {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.stdin.as_ref().ok_or(io::ErrorKind::BrokenPipe)?.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Drop for ServiceGuard {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.0.kill().and_then(|()| self.0.wait()).ok();
+        }
+    }
 }
 
 #[cfg(test)]

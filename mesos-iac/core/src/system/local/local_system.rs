@@ -773,6 +773,12 @@ impl System for LocalSystem {
         guard::start(&self.single_files)
     }
 
+    fn start_service_guard(&self) -> Option<Box<dyn std::io::Write>> {
+        // In the cgroup of the run, the guard outlives the SSH session, and the next run ends it.
+        self.run_cgroup.entered_run()?;
+        Some(Box::new(guard::ServiceGuard::start().ok()?))
+    }
+
     fn end_guard(&self) -> Result<()> {
         guard::remove_revert_unit(&self.single_files)
     }
