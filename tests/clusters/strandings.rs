@@ -38,7 +38,7 @@ impl Declares for Server {
         let site = format!("server {{ listen 8080; {taken}return 200 'version {version}'{end} }}\n");
         let site = cx.add(file("/etc/nginx/conf.d/site.conf").content(site).after(nginx));
         let nginx = service("nginx").running().after(nginx);
-        cx.add(match has("site-typo") {
+        cx.add(match has("site-typo") || has("restart") {
             true => nginx.restart_on(site),
             false => nginx.reload_on(site),
         });
@@ -96,6 +96,10 @@ fn declare_extra(cx: &mut Cx<'_>, change: &str, version: u64) {
         "nologin" => drop(cx.add(file("/etc/nologin").content("closed\n"))),
         "guest" => drop(cx.add(authorized_key("nosudo", OTHER_KEY))),
         "backup" => drop(cx.add(sudo_rule("backup").user("nosudo").command("/usr/bin/true"))),
+        "uploads" => {
+            cx.add(directory("/opt/uploads"));
+            cx.add(file("/opt/uploads/README").content("uploads\n"));
+        }
         "large" => drop(cx.add(file("/opt/large").mode(0o600))),
         "limit" => {
             let ufw_package = cx.add(package("ufw"));

@@ -122,6 +122,19 @@ pub(super) fn older_checkout_needs_undo(bed: &Bed) {
     from("ci", 12).run(&["apply"], 0);
 }
 
+pub(super) fn plan_names_what_keeps_a_directory(bed: &Bed) {
+    let server = Server::new(bed);
+    server.changed("uploads", 0).run(&["apply"], 0);
+    let plan = || server.changed("", 0).run(&["plan"], 0).stdout;
+    assert!(!plan().contains("only if it is empty"));
+
+    server.sh("touch /opt/uploads/photo");
+    assert!(plan().contains("only if it is empty, but it contains /opt/uploads/photo"));
+    server.changed("", 0).run(&["apply", "--prune"], 4);
+    server.sh("rm /opt/uploads/photo");
+    server.changed("", 0).run(&["apply", "--prune"], 0);
+}
+
 pub(super) fn port_in_use_fails_a_reload(bed: &Bed) {
     let server = Server::new(bed);
     server

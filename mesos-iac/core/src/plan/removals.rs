@@ -30,6 +30,9 @@ const JOB_DIRECTORIES: [&str; 2] = ["/etc/systemd/system", "/etc/cron.d"];
 /// Start of the properties with which a planned removal lists its refreshes, as in `then reload service[nginx]`.
 const REFRESH_PREFIX: &str = "then ";
 
+/// Start of the property with which the planned removal of a directory names an entry that is no orphan.
+const ENTRY_PREFIX: &str = "only without ";
+
 /// Each orphan that must stay, with the resource that needs it.
 pub(crate) type Holds = BTreeMap<ResourceId, ResourceId>;
 
@@ -554,6 +557,9 @@ impl Plan {
                 orphan.removal = login.map_or(Planned::Skipped { because }, Planned::Failed);
                 continue;
             }
+            if let Some(entry) = find_foreign_entry(&orphan.id, &orphans, system) {
+                diff.push(&format!("{ENTRY_PREFIX}{entry}"), false, true);
+            }
             for (target, action) in removals.predict_refreshes(&orphan.id) {
                 diff.push(&format!("{REFRESH_PREFIX}{action} {target}"), false, true);
             }
@@ -561,7 +567,38 @@ impl Plan {
     }
 }
 
+/// Returns an entry of an orphaned directory that no removal names. A package or a service may still take it along.
+fn find_foreign_entry(id: &ResourceId, orphans: &[Orphan], system: &dyn ReadSystem) -> Option<AbsPath> {
+    let directory = AbsPath::new(&id.key)
+        .ok()
+        .filter(|_| id.kind.as_str() == Directory::KIND)?;
+    let names = system.list(&directory).ok()??;
+    let scratch = list_files_of_programs(&id.key, |programs| programs.is_scratch, system);
+    let created = orphans.iter().filter(|orphan| orphan.ownership == Ownership::Created);
+    let removed: Vec<Effect> = created
+        .flat_map(|orphan| orphan.effects_of_removal().unwrap_or_default().writes)
+        .collect();
+    let is_removed = |entry: &AbsPath| {
+        removed
+            .iter()
+            .any(|effect| matches!(effect, Effect::Path(path) | Effect::Tree(path) if path == entry))
+    };
+
+    let mut entries = names.iter().filter_map(|name| directory.join(name).ok());
+    entries.find(|entry| !scratch.contains(entry) && !is_removed(entry))
+}
+
 impl PlannedOrphan {
+    /// Returns an entry that keeps a directory from being removed.
+    pub(crate) fn foreign_entry(&self) -> Option<&str> {
+        let Planned::WouldChange(diff) = &self.removal else {
+            return None;
+        };
+        diff.changes
+            .iter()
+            .find_map(|change| change.property.strip_prefix(ENTRY_PREFIX))
+    }
+
     /// Returns the refreshes that follow the removal, each with the ID of its target as text.
     pub(crate) fn refreshes(&self) -> Vec<(RefreshAction, &str)> {
         let Planned::WouldChange(diff) = &self.removal else {

@@ -50,7 +50,7 @@ pub struct RunReporter<W> {
     treatment: Treatment,
 }
 
-const CONFIRMED: &str = "a new login works; the changes are kept";
+const CONFIRMED: &str = "a new login works";
 
 /// Maximum width of the column with host names, in characters.
 const MAX_HOST_COLUMN_WIDTH: usize = 40;

@@ -62,6 +62,12 @@ pub(super) fn write_orphans(out: &mut dyn Write, paint: Paint, plans: &[(HostNam
 
 /// Describes what `apply --prune` does with an orphan.
 pub(super) fn describe_prune_effect(orphan: &PlannedOrphan) -> String {
+    if let Some(entry) = orphan.foreign_entry() {
+        return format!(
+            "`apply --prune` removes it only if it is empty, but it contains {}; `forget` keeps it",
+            visible(entry)
+        );
+    }
     let effect = match (orphan.ownership, &orphan.removal) {
         (_, Planned::Skipped { because }) => return format!("`apply --prune` keeps it: {because} stays, and needs it"),
         (_, Planned::Failed(why)) => return format!("cannot be removed: {}", visible(why)),
@@ -69,7 +75,7 @@ pub(super) fn describe_prune_effect(orphan: &PlannedOrphan) -> String {
             "existed before mesos-iac managed it: `apply --prune` stops managing it, but keeps it"
         }
         (_, Planned::WouldChange(_)) => "created by an earlier run: `apply --prune` removes it",
-        (_, Planned::NoChange) => "already gone or not removable: `apply --prune` stops managing it",
+        (_, Planned::NoChange) => "already gone, or must stay: `apply --prune` only stops managing it",
         _ => "created by an earlier run, but cannot be removed",
     };
     let refreshes = orphan.refreshes().into_iter();
