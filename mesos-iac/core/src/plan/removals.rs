@@ -590,6 +590,7 @@ fn find_foreign_entry(id: &ResourceId, orphans: &[Orphan], system: &dyn ReadSyst
 
 impl PlannedOrphan {
     /// Returns an entry that keeps a directory from being removed.
+    #[cfg(feature = "controller")]
     pub(crate) fn foreign_entry(&self) -> Option<&str> {
         let Planned::WouldChange(diff) = &self.removal else {
             return None;
