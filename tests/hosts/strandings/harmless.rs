@@ -2,6 +2,7 @@
 
 use super::server::Server;
 use crate::bed::Bed;
+use crate::builds;
 
 pub(super) fn declared_login_replaces_that_of_the_run(bed: &Bed) {
     let server = Server::new(bed);
@@ -50,7 +51,8 @@ pub(super) fn allowed_lockout_stays(bed: &Bed) {
 pub(super) fn older_checkout_needs_undo(bed: &Bed) {
     let server = Server::new(bed);
     let git = |script: &str| {
-        let commit = "commit() { echo $2 >$2; git add .; GIT_COMMITTER_DATE=\"170000$1 +0000\" git commit -qm $2 $3; }";
+        let commit = "commit() { echo $2 >$2; git add .; at $1; git commit -qm $2 $3; }
+            at() { export GIT_COMMITTER_DATE=\"170000$1 +0000\" GIT_AUTHOR_DATE=\"170000$1 +0000\"; }";
         let mut shell = std::process::Command::new("sh");
         shell.args(["-ec", &format!("{commit}; {script}")]);
         shell.envs(["GIT_AUTHOR_NAME", "GIT_COMMITTER_NAME", "EMAIL"].map(|name| (name, "a@example.org")));
@@ -120,6 +122,41 @@ pub(super) fn older_checkout_needs_undo(bed: &Bed) {
         "cd ci; commit 1300 other; git fetch -q; git merge -q --squash origin/topic; commit 1400 squashed; git push -q",
     );
     from("ci", 12).run(&["apply"], 0);
+
+    // One colleague applies before pushing, and another pushes a younger branch.
+    git("cd ci; commit 1500 unpushed
+        cd ../stale; git fetch -q; git checkout -qb next origin/main; commit 1600 next; git push -q origin next");
+    from("ci", 13).run(&["apply"], 0);
+    assert_is_refused("stale");
+
+    // A fresh clone has a branch that was reworded after its run.
+    git("cd ci; git push -q; git checkout -qb last; commit 1700 draft; git push -q origin last");
+    from("ci", 14).run(&["apply"], 0);
+    git("cd ci; commit 1800 final --amend; git push -qf origin last; git clone -qb last ../origin.git ../fresh");
+    from("fresh", 15).run(&["apply"], 0);
+
+    // The commit of a reverted run can be dropped.
+    git("cd fresh; commit 1900 lockout");
+    server
+        .changed("deny", 16)
+        .in_directory(&bed.path("fresh"))
+        .run(&["apply"], 4);
+    git("cd fresh; git reset -q --hard HEAD~");
+    from("fresh", 17).run(&["apply"], 0);
+
+    // A program is not built again after a pull.
+    let (built, source) = (builds::clusters(), bed.path("fresh/final"));
+    git(&format!(
+        "cp -p {} program; echo 'program: {}' >program.d; echo pulled >fresh/final",
+        built.display(),
+        source.display()
+    ));
+    let stale = from("fresh", 18)
+        .with_executable(&bed.path("program"))
+        .with_env_var("CI", "");
+    stale.run(&["apply"], 1).assert_output_contains("build it again");
+    git("touch program");
+    stale.run(&["apply"], 0);
 }
 
 pub(super) fn plan_names_what_keeps_a_directory(bed: &Bed) {

@@ -230,11 +230,8 @@ impl RevisionProgram {
     /// Returns the changed files of the real repository that have reached the build: sources with an absolute path, and
     /// the variables in Cargo's configuration.
     fn current_files_in_build(&self) -> std::io::Result<BTreeSet<PathBuf>> {
-        let rule = fs::read_to_string(self.executable.with_extension("d"))?.replace("\\ ", "\0");
-        let sources = rule
-            .split_whitespace()
-            .skip(1)
-            .filter_map(|path| fs::canonicalize(path.replace('\0', " ")).ok());
+        let sources = list_sources(&self.executable)?.into_iter();
+        let sources = sources.filter_map(|path| fs::canonicalize(path).ok());
         let mut files: BTreeSet<_> = sources.filter(|path| self.tree.has_changed(path)).collect_tree();
         let variables = |path: &Path| {
             fs::read_to_string(path)
@@ -252,6 +249,13 @@ impl RevisionProgram {
         }
         Ok(files)
     }
+}
+
+/// Returns the files from which Cargo has built an executable in its target directory.
+pub(super) fn list_sources(executable: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let rule = fs::read_to_string(executable.with_extension("d"))?.replace("\\ ", "\0");
+    let sources = rule.split_whitespace().skip(1);
+    Ok(sources.map(|path| path.replace('\0', " ").into()).collect())
 }
 
 fn reject_current_files(paths: &BTreeSet<PathBuf>) -> Result<(), CliError> {

@@ -1,14 +1,16 @@
 //! Determines the person, the commit and the note that hosts record with a run.
 
 use super::environment::Environment;
+use super::error::CliError;
 use super::host_run::{RunRequest, Secrets};
 use super::in_lab::non_empty_variable;
+use super::revision::list_sources;
 use crate::model::Redactor;
 use crate::plan::Stamp;
 use crate::state::history::{Commit, RunOrigin};
 use crate::state::{Checkout, ListedCommit};
 use std::io::Read as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::sync::mpsc::channel;
@@ -44,7 +46,7 @@ static CHECKOUT: LazyLock<Option<Checkout>> = LazyLock::new(|| {
 
 fn read_checkout() -> Option<Checkout> {
     let ask = |words: &[&str]| String::from_utf8(git(words)?).ok();
-    let format = "--format=%H %T %ct %D";
+    let format = "--format=%H %T %ct %at %D";
     let list = ask(&[
         "log",
         "--no-show-signature",
@@ -59,43 +61,34 @@ fn read_checkout() -> Option<Checkout> {
         .split_once("HEAD -> refs/heads/")
         .and_then(|(_, names)| names.split(',').next());
 
-    // A commit that a remote has needs no further calls.
+    let is_tip_of_mainline = newest.split([' ', ',']).any(|name| {
+        let branch = name.strip_prefix("refs/remotes/").and_then(|name| name.split_once('/'));
+        matches!(branch, Some((_, "HEAD" | "main" | "master")))
+    });
+
+    // Colleagues build on the main branch of a remote. A clone without that branch has only the other branches.
     let (mut unshared, mut replaced) = (String::new(), String::new());
-    if !newest.contains(" refs/remotes/") {
-        let own = format!("--exclude={}", branch.unwrap_or("HEAD"));
-        unshared = ask(&[
-            "rev-list",
-            MAX_ANCESTORS,
-            "HEAD",
-            "--not",
-            &own,
-            "--branches",
-            "--remotes",
-            "--",
-        ])?;
+    if !is_tip_of_mainline {
+        let outside = |others: &[&str]| ask(&[&["rev-list", MAX_ANCESTORS, "HEAD", "--not"], others, &["--"]].concat());
+        unshared = outside(&MAINLINES)?;
+        if unshared.lines().count() == list.lines().count() {
+            let own = format!("--exclude={}", branch.unwrap_or("HEAD"));
+            unshared = outside(&[&own, "--branches", "--remotes"])?;
+        }
         let former =
             branch.and_then(|name| ask(&["rev-list", "-g", MAX_ANCESTORS, &format!("refs/heads/{name}"), "--"]));
         replaced = former.unwrap_or_default();
     }
 
-    let is_tip_of_mainline = newest.split([' ', ',']).any(|name| {
-        let branch = name.strip_prefix("refs/remotes/").and_then(|name| name.split_once('/'));
-        matches!(branch, Some((_, "HEAD" | "main" | "master")))
-    });
-    let off_mainline = match is_tip_of_mainline {
-        true => String::new(),
-        false => ask(&[&["rev-list", MAX_ANCESTORS, "HEAD", "--not"][..], &MAINLINES, &["--"]].concat())?,
-    };
-
     let commits = list.lines().filter_map(|line| {
         let mut words = line.split(' ');
-        let (id, tree, time) = (words.next()?, words.next()?, words.next()?.parse().ok()?);
+        let (id, tree) = (words.next()?, words.next()?);
         Some(ListedCommit {
             id,
             tree,
-            time,
+            time: words.next()?.parse().ok()?,
+            author_time: words.next()?.parse().ok()?,
             is_shared: !unshared.contains(id),
-            is_on_mainline: !off_mainline.contains(id),
         })
     });
     let replaced: Vec<_> = replaced.lines().filter(|id| !list.contains(id)).collect();
@@ -105,6 +98,33 @@ fn read_checkout() -> Option<Checkout> {
 /// Returns the commit of the definition with its newest ancestors, or `None` without Git.
 pub(super) fn checkout() -> Option<Checkout> {
     CHECKOUT.clone()
+}
+
+/// Rejects a program that was built before the last change of its checkout. Hosts would take its old definition for
+/// that of the new commit.
+pub(super) fn require_current_build() -> Result<(), CliError> {
+    // Cargo has just checked the build. CI may get the program from an earlier job, and the sources afterwards.
+    if ["CARGO_MANIFEST_DIR", "CI"]
+        .into_iter()
+        .any(|name| non_empty_variable(name).is_some())
+    {
+        return Ok(());
+    }
+    let find_newer_source = || {
+        let modified = |path: &Path| path.metadata().and_then(|metadata| metadata.modified()).ok();
+        let program = std::env::current_exe().ok()?;
+        let built = modified(&program)?;
+        let mut sources = list_sources(&program).ok()?.into_iter();
+        sources.find(|source| modified(source).is_some_and(|time| time > built))
+    };
+
+    match find_newer_source().filter(|_| CHECKOUT.is_some()) {
+        Some(source) => Err(
+            CliError::usage(format!("this program is older than {}", source.display()))
+                .with_hint("build it again, or add `--undo` to apply its old definition"),
+        ),
+        None => Ok(()),
+    }
 }
 
 /// Starts to look up the commit, so that Git works while the definition compiles.

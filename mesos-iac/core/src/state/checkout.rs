@@ -19,15 +19,15 @@ pub struct Checkout {
     commits: Vec<String>,
     /// Time of the commit, in seconds since 1970.
     time: u64,
-    /// Time of the newest of `commits` that another branch or a remote has. A commit on top of a stale checkout does
-    /// not make it current.
+    /// Time of the newest of `commits` that colleagues build on. A commit on top of a stale checkout does not make it
+    /// current.
     shared_time: u64,
     /// The trees of the commit and of its unshared ancestors. A squashed branch has the tree of its last commit.
     trees: Vec<String>,
     /// The former commits of the branch, such as those before a rebase.
     replaced: Vec<String>,
-    /// The newest of `commits` that is on the main branch of a remote, with its time. No squash rewrites that branch.
-    mainline: Option<(String, u64)>,
+    /// The author's times of the commits of `trees`. A rebase keeps them, also in a clone without `replaced`.
+    author_times: Vec<u64>,
 }
 
 /// A commit as Git lists it.
@@ -36,8 +36,8 @@ pub(crate) struct ListedCommit<'c> {
     pub(crate) id: &'c str,
     pub(crate) tree: &'c str,
     pub(crate) time: u64,
+    pub(crate) author_time: u64,
     pub(crate) is_shared: bool,
-    pub(crate) is_on_mainline: bool,
 }
 
 fn shorten(id: &str) -> String {
@@ -49,17 +49,16 @@ impl Checkout {
     #[cfg(feature = "controller")]
     pub(crate) fn new(commits: &[ListedCommit<'_>], replaced: &[&str]) -> Option<Self> {
         let newest = commits.first()?;
-        let with_trees = commits
+        let own = commits
             .iter()
             .filter(|commit| commit.id == newest.id || !commit.is_shared);
-        let mainline = commits.iter().find(|commit| commit.is_on_mainline);
         Some(Self {
             commits: commits.iter().map(|commit| shorten(commit.id)).collect(),
             time: newest.time,
             shared_time: commits.iter().find(|commit| commit.is_shared).unwrap_or(newest).time,
-            trees: with_trees.map(|commit| shorten(commit.tree)).collect(),
+            trees: own.clone().map(|commit| shorten(commit.tree)).collect(),
             replaced: replaced.iter().copied().map(shorten).collect(),
-            mainline: mainline.map(|commit| (shorten(commit.id), commit.time)),
+            author_times: own.map(|commit| commit.author_time).collect(),
         })
     }
 
@@ -67,18 +66,16 @@ impl Checkout {
         other.commits.first().is_some_and(|id| self.commits.contains(id))
     }
 
-    /// Returns whether this checkout has left the main branch before `other` did.
-    fn has_forked_before(&self, other: &Self) -> bool {
-        let mainlines = self.mainline.as_ref().zip(other.mainline.as_ref());
-        mainlines.is_some_and(|((_, own_time), (id, time))| own_time < time && !self.commits.contains(id))
-    }
-
     /// If neither commit contains the other, as after a squash or in a shallow clone, their times decide.
     fn is_older_than(&self, other: &Self) -> bool {
         let is_rewritten = other.commits.first().is_some_and(|id| self.replaced.contains(id))
-            || other.trees.first().is_some_and(|tree| self.trees.contains(tree));
+            || other.trees.first().is_some_and(|tree| self.trees.contains(tree))
+            || other
+                .author_times
+                .first()
+                .is_some_and(|time| self.author_times.contains(time));
         let time = if is_rewritten { self.time } else { self.shared_time };
-        !self.contains(other) && (other.contains(self) || time < other.time || self.has_forked_before(other))
+        !self.contains(other) && (other.contains(self) || time < other.time)
     }
 
     /// Compares this checkout with that of the last run.
@@ -102,18 +99,26 @@ impl Checkout {
         Err(StateError::OlderCheckout { own, last })
     }
 
-    /// Records this checkout as that of the last run. The caller must hold the host's lock.
+    /// Records this checkout as that of the last run, and returns the previous one. The caller must hold the host's lock.
     ///
     /// # Errors
     /// The checkout lacks the work of the last run, and `undoes` is not set.
-    pub(crate) fn replace_last(&self, state: &Path, undoes: bool) -> Result<(), StateError> {
-        if Self::read(state)?.as_ref() == Some(self) {
-            return Ok(());
+    pub(crate) fn replace_last(&self, state: &Path, undoes: bool) -> Result<Option<Self>, StateError> {
+        let last = Self::read(state)?;
+        if last.as_ref() != Some(self) {
+            if !undoes {
+                self.require_current(state)?;
+            }
+            Self::write(Some(self), state)?;
         }
-        if !undoes {
-            self.require_current(state)?;
-        }
-        disk::replace_atomically(&state.join(FILE_NAME), &serde_json::to_vec(self).unwrap_or_default())
+        Ok(last)
+    }
+
+    /// Stores the checkout of the last run without comparing it.
+    pub(crate) fn write(last: Option<&Self>, state: &Path) -> Result<(), StateError> {
+        // Without a file, the history would name the commit of a reverted run.
+        let json = serde_json::to_vec(last.unwrap_or(&Self::default())).unwrap_or_default();
+        disk::replace_atomically(&state.join(FILE_NAME), &json)
     }
 
     fn read(state: &Path) -> Result<Option<Self>, StateError> {
@@ -132,8 +137,8 @@ mod tests {
                 id,
                 tree: id,
                 time,
+                author_time: time,
                 is_shared: true,
-                is_on_mainline: false,
             });
             Checkout::new(&commits.collect::<Vec<_>>(), &[]).unwrap()
         };

@@ -128,7 +128,9 @@ impl StateError {
                 "move the file to another directory and try again; only the content of this \
                  file is lost"
             }
-            Self::OlderCheckout { .. } => "pull or merge that commit, or add `--undo` to take its changes back",
+            Self::OlderCheckout { .. } => {
+                "pull or merge that commit and build again, or add `--undo` to take its changes back"
+            }
             Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
             Self::Io { .. } => "check the disk of the host, and try again",
         }

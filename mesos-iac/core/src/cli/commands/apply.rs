@@ -118,6 +118,9 @@ pub(in crate::cli) fn apply(
     session
         .find_harm_to_clients(machines, |host| selected.contains(host))?
         .into_result(())?;
+    if !arguments.undo && target.sandbox.is_none() {
+        run_origin::require_current_build()?;
+    }
     let request = RunRequest {
         command: "apply",
         mode: Mode::Apply,
