@@ -113,12 +113,16 @@ fn declare_extra(cx: &mut Cx<'_>, change: &str, version: u64) {
             declare_cron(cx, client, version);
         }
         "reboot" => drop(cx.add(reboot().if_exists("/run/reboot-due"))),
-        "database" => {
+        "database" | "unused-database" => {
             let password = Secret::from_env("NEW_PASSWORD");
             let server = cx.add(package("postgresql"));
             let server = cx.add(service("postgresql").running().after(server));
             let account = cx.add(postgres_user("shop").password(&password).after(server));
-            let client = cx.add(file("/etc/shop.password").content(password).mode(0o600).after(account));
+            let client = match change {
+                "database" => file("/etc/shop.password").content(password),
+                _ => file("/etc/shop.password").content("none"),
+            };
+            let client = cx.add(client.mode(0o600).after(account));
             declare_cron(cx, client, version);
         }
         "dump" => drop(cx.add(script("echo half >/opt/dump; sh /opt/step && echo whole >/opt/dump"))),

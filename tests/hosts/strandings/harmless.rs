@@ -230,6 +230,9 @@ pub(super) fn password_of_an_account_is_not_restored(bed: &Bed) {
     let server = Server::new(bed);
     let with = |changes, version, password| server.changed(changes, version).with_env_var("NEW_PASSWORD", password);
     let logs_in = "PGPASSWORD=$(cat /etc/shop.password) psql -h localhost -U shop postgres -c 'select 1'";
+    with("unused-database", 0, "first-secret").run(&["apply"], 0);
+    with("database", 1, "first-secret").run(&["apply"], 4);
+    server.sh("systemctl is-active cron && grep -x none /etc/shop.password && systemctl reset-failed cron");
     with("database", 0, "first-secret").run(&["apply"], 0);
 
     with("database", 1, "second-secret").run(&["apply"], 4);

@@ -37,6 +37,14 @@ pub(crate) fn stored_secrets(entry: &Entry) -> BTreeSet<SecretSource> {
 }
 
 impl<'c> Run<'c, '_> {
+    /// Records a change that no revert takes back, which may have given secrets to an account.
+    pub(super) fn record_lasting_change(&mut self, entry: &'c Entry) {
+        if entry.needs_secret() {
+            self.received_secrets.extend(secrets_of_account(entry));
+            self.bind_files_to_accounts(std::iter::once(entry));
+        }
+    }
+
     /// Drops the saved states that lack a secret which an account has received. Call this with the resources whose
     /// states were just saved, and with each account that has changed.
     pub(super) fn bind_files_to_accounts(&mut self, mut entries: impl Iterator<Item = &'c Entry>) {
@@ -102,15 +110,22 @@ impl<'c> Run<'c, '_> {
                 })
                 .collect();
             let entry = catalog.entry(id).filter(|_| !contents.is_empty())?;
+            let earlier = managed.as_ref().and_then(|managed| managed.desired.as_ref());
+
+            // A file that gains the unchanged password of an account still works without it.
+            let may_be_new = |source: &SecretSource| match earlier {
+                _ if self.received_secrets.contains(source) => true,
+                Some(digest) => Entry::digest_has_secrets(digest),
+                None => self.options.shared_secrets.contains(source),
+            };
             let is_missing = |source: &SecretSource| {
                 let is_in = |content: &Vec<u8>| {
                     system
                         .reveal(source)
                         .is_ok_and(|value| memchr::memmem::find(content, value.expose()).is_some())
                 };
-                received.contains(source) && !contents.iter().any(is_in)
+                received.contains(source) && may_be_new(source) && !contents.iter().any(is_in)
             };
-            let earlier = managed.as_ref().and_then(|managed| managed.desired.as_ref());
             (stored_secrets(entry).iter().any(is_missing) && !self.has_secrets_of(entry, earlier)).then(|| id.clone())
         };
         self.store.undo.records().iter().filter_map(is_outdated).collect_tree()

@@ -140,6 +140,10 @@ impl Entry {
             .is_ok_and(|json| Self::add_secrets_to_digest(digest, &json, system, key).as_deref() == Some(earlier))
     }
 
+    pub(crate) fn digest_has_secrets(digest: &str) -> bool {
+        digest.contains(':')
+    }
+
     fn add_secrets_to_digest(
         digest: String,
         json: &serde_json::Value,
