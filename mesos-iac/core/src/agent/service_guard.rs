@@ -5,28 +5,32 @@ use super::recorder::record_revert;
 use super::serve::Machinery;
 use crate::converge::{MAX_REVERT_ATTEMPTS, UndoOptions, pending_refresh, revert_unconfirmed};
 use crate::kinds::Service;
-use crate::model::{Entry, Ledger, LedgerRecord, RefreshAction, System};
+use crate::model::{Entry, Ledger, LedgerRecord, RefreshAction, System, UnitAction};
 use crate::state::history::HistoryDirectory;
 use crate::state::{Hold, UndoAction, UndoLog, UndoRecord, UndoStep, read_current_ledger, take_back};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io::Read;
-use std::time::{Duration, SystemTime};
 
-/// Reads the names of services until the agent dies, and restores the files of those that then fail.
+/// Reads services as JSON until the agent dies, and restores the files of those that then fail.
 ///
 /// # Errors
 /// The state cannot be read or written. The next run then restores the files.
-pub(crate) fn restore_failed_services(names: impl Read, machine: &dyn Machinery) -> Result<(), String> {
-    restore(names, machine).map_err(|error| error.to_string())
+pub(crate) fn restore_failed_services(services: impl Read, machine: &dyn Machinery) -> Result<(), String> {
+    restore(services, machine).map_err(|error| error.to_string())
 }
 
-fn restore(names: impl Read, machine: &dyn Machinery) -> Result<(), Box<dyn Error>> {
-    let began = SystemTime::now();
-    let names = std::io::read_to_string(names)?;
+fn restore(services: impl Read, machine: &dyn Machinery) -> Result<(), Box<dyn Error>> {
+    let services = std::io::read_to_string(services)?;
     let system = machine.system(BTreeMap::new())?;
-    let has_failed = |service: &Service| system.watch_unit(&service.unit(), began, Duration::ZERO, None).is_err();
-    let failed: Vec<Service> = names.lines().map(Service::unmanaged).filter(has_failed).collect();
+    // A start joins a restart that systemd is still making, and waits for its result.
+    let has_failed = |service: &Service| {
+        service
+            .control_unit(&*system, &service.unit(), UnitAction::Start)
+            .is_err()
+    };
+    let services = services.lines().filter_map(|line| serde_json::from_str(line).ok());
+    let failed: Vec<Service> = services.filter(has_failed).collect();
     let Some(state) = machine.state_directory().filter(|_| !failed.is_empty()) else {
         return Ok(());
     };

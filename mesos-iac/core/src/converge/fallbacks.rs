@@ -114,11 +114,17 @@ impl Run<'_, '_> {
         if !has_saved_files || self.options.keeps_failed || self.fallbacks.find_upgrade(entry).is_some() {
             return;
         }
+        // The guard would start a stopped service.
+        let is_running = |service: &&Service| self.system.unit(&service.unit()).is_ok_and(|state| state.is_running());
+        let Some(Ok(json)) = entry.as_kind().filter(is_running).map(serde_json::to_string) else {
+            return;
+        };
+
         let guard = self.fallbacks.guard.take();
         self.fallbacks.guard = guard.or_else(|| self.system.start_service_guard());
         if let Some(guard) = &mut self.fallbacks.guard {
             // Without the guard, the next run restores the files.
-            writeln!(guard, "{}", entry.id.key).ok();
+            writeln!(guard, "{json}").ok();
         }
     }
 

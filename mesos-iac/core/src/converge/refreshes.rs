@@ -147,6 +147,7 @@ impl<'c> Run<'c, '_> {
         if let Some(refresh) = self.begin_refresh(entry, timing) {
             let result = refresh.execute(self.system);
             self.end_refresh(refresh, result);
+            self.fallbacks.end_guard();
         }
     }
 

@@ -192,6 +192,7 @@ impl<'c> Run<'c, '_> {
             for (refresh, result) in results {
                 self.end_refresh(refresh, result);
             }
+            self.fallbacks.end_guard();
         }
         due
     }

@@ -213,7 +213,7 @@ impl Service {
         verify_running(system, unit, UnitAction::Start)
     }
 
-    pub(super) fn control_unit(&self, system: &dyn System, unit: &str, action: UnitAction) -> Result<(), SystemError> {
+    pub(crate) fn control_unit(&self, system: &dyn System, unit: &str, action: UnitAction) -> Result<(), SystemError> {
         match self.watch {
             Some(time) => system.control_and_watch_unit(unit, action, time),
             None => system.control_unit(unit, action),

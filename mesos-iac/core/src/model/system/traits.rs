@@ -1015,8 +1015,8 @@ pub trait System: ReadSystem {
         })
     }
 
-    /// Starts a separate process that restores the files of failed services if this process dies. It reads the name of
-    /// a service from each line, and ends when the result is dropped.
+    /// Starts a separate process that restores the files of failed services if this process dies. It reads a service
+    /// as JSON from each line, and ends when the result is dropped.
     #[doc(hidden)]
     fn start_service_guard(&self) -> Option<Box<dyn std::io::Write>> {
         None

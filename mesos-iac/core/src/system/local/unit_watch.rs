@@ -32,8 +32,9 @@ const MIN_WORK_TIME: Duration = Duration::from_secs(1);
 /// Limit on the further time in which a watch waits for a process that gets too little processor time.
 const MAX_STARVED_TIME: Duration = Duration::from_secs(60);
 
-/// Time for which a resting nginx may start no worker after a reload. It tries a port for 2.5 seconds.
-const MAX_FORK_TIME: Duration = Duration::from_secs(6);
+/// Time for which a resting nginx may start no worker after a reload. It tries a port for 2.5 seconds, and may
+/// wait much longer for the address of an upstream server.
+const MAX_FORK_TIME: Duration = Duration::from_secs(30);
 
 /// Unit of the times in `/proc`.
 const TICK_MILLISECONDS: u64 = 10;
