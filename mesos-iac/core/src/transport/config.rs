@@ -32,8 +32,11 @@ pub struct SshConfig {
     /// Each has a file with our defaults in the first pass of `ssh`, and one with them in the second.
     files: Option<[[NamedTempFile; 2]; 2]>,
     /// Answers of `ssh`, by its arguments. Many hosts share a jump host.
-    answers: Mutex<HashMap<Vec<String>, Arc<Settings>>>,
+    answers: Mutex<HashMap<Question, Arc<Settings>>>,
 }
+
+/// The arguments of `ssh -G`, after a flag that makes `root` the default user.
+type Question = (bool, Vec<String>);
 
 /// The output of `ssh -G`.
 #[derive(Debug, Default)]
@@ -141,7 +144,8 @@ impl SshConfig {
         let Some([first, second]) = self.files.as_ref().map(|files| &files[usize::from(defaults_to_root)]) else {
             return Ok(Arc::default());
         };
-        if let Some(settings) = answers().get(&arguments) {
+        let question = (defaults_to_root, arguments.clone());
+        if let Some(settings) = answers().get(&question) {
             return Ok(Arc::clone(settings));
         }
 
@@ -149,7 +153,7 @@ impl SshConfig {
         if settings.all("sendenv").any(|name| name == SECOND_PASS) {
             settings = self.run_ssh(second.path(), &arguments, target, options)?;
         }
-        Ok(Arc::clone(answers().entry(arguments).or_insert(Arc::new(settings))))
+        Ok(Arc::clone(answers().entry(question).or_insert(Arc::new(settings))))
     }
 
     fn run_ssh(
