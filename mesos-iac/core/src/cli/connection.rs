@@ -1,6 +1,6 @@
 //! Builds the connection settings from the definition, the command-line options and the SSH configuration.
 
-use super::args::ConnectionArguments;
+use super::args::{ConnectionArguments, TargetArguments};
 use super::environment::Environment;
 use super::error::CliError;
 use super::password::sudo_password;
@@ -11,6 +11,11 @@ use crate::transport::{Route, SshConfig, SshOptions, Target, TransportError};
 use crate::words::fold_names;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+/// The routes of [`find_routes_during`], until the first lookup takes them.
+static EARLY_ROUTES: Mutex<Vec<(Target, Route)>> = Mutex::new(Vec::new());
 
 /// Returns a task that contains the SSH target of a host, but no requests yet.
 pub(super) fn host_task(host: &Host, connection: &ConnectionArguments) -> HostTask {
@@ -49,6 +54,43 @@ pub(super) fn fleet_options(environment: &Environment, connection: &ConnectionAr
     }
 }
 
+/// Returns the SSH targets of the hosts that a run with these arguments connects to.
+pub(super) fn list_targets<'h>(hosts: impl Iterator<Item = &'h Host>, arguments: &TargetArguments) -> Vec<Target> {
+    let remote = hosts.filter(|host| arguments.sandbox.is_none() && !host.is_local());
+    remote
+        .map(|host| host_task(host, &arguments.connection).target)
+        .collect()
+}
+
+/// Calls `work`, and meanwhile asks `ssh` for as many routes as possible. Each takes several milliseconds.
+/// [`resolve_targets`] finds the others, and reports all errors.
+pub(super) fn find_routes_during<T>(
+    environment: &Environment,
+    connection: &ConnectionArguments,
+    targets: Vec<Target>,
+    work: impl FnOnce() -> T,
+) -> T {
+    let is_done = AtomicBool::new(false);
+    let find_routes = || {
+        let config = SshConfig::new(connection.ssh_config.as_deref(), environment.home()).ok()?;
+        let options = fleet_options(environment, connection);
+        for target in targets.iter().take_while(|_| !is_done.load(Ordering::Relaxed)) {
+            let route = config.route(options.method, target, &options.ssh).ok()?;
+            EARLY_ROUTES.lock().ok()?.push((target.clone(), route));
+        }
+        Some(())
+    };
+
+    std::thread::scope(|scope| {
+        if !targets.is_empty() {
+            std::thread::Builder::new().spawn_scoped(scope, find_routes).ok();
+        }
+        let result = work();
+        is_done.store(true, Ordering::Relaxed);
+        result
+    })
+}
+
 /// Returns the route to each host.
 pub(super) fn resolve_routes(
     environment: &Environment,
@@ -83,10 +125,14 @@ pub(super) fn resolve_targets(
     let options = fleet_options(environment, connection);
     let workers = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let (method, ssh) = (options.method, &options.ssh);
-    let routes = crate::workers::map(workers, targets, |target| match config.route(method, &target, ssh) {
-        Err(error @ TransportError::OpenSsh { .. }) => Err(error.to_string()),
-        // An invalid target fails at its login, so the other hosts continue.
-        route => Ok(route.unwrap_or_else(|_| Route::direct(&target, ssh))),
+    let early = std::mem::take(&mut *EARLY_ROUTES.lock().unwrap_or_else(PoisonError::into_inner));
+    let routes = crate::workers::map(workers, targets, |target| {
+        let known = early.iter().find(|(known, _)| *known == target);
+        match known.map_or_else(|| config.route(method, &target, ssh), |(_, route)| Ok(route.clone())) {
+            Err(error @ TransportError::OpenSsh { .. }) => Err(error.to_string()),
+            // An invalid target fails at its login, so the other hosts continue.
+            route => Ok(route.unwrap_or_else(|_| Route::direct(&target, ssh))),
+        }
     });
     let routes: Result<_, _> = routes.into_iter().collect();
     routes.map_err(|message| CliError::usage(message).with_hint(HINT))

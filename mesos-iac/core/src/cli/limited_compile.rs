@@ -1,5 +1,7 @@
 //! Compiles the cluster for a run on selected hosts. Errors on the other hosts do not prevent the run.
 
+use super::args::TargetArguments;
+use super::connection::{find_routes_during, list_targets};
 use super::environment::Environment;
 use super::error::CliError;
 use super::selection::{parse_selection, with_pools_as_hosts};
@@ -74,6 +76,21 @@ pub(super) fn compile_session<'e>(
     };
     session.check_lints()?;
     Ok(session)
+}
+
+/// Calls [`compile_session`], and meanwhile finds the routes to the selected hosts.
+pub(super) fn compile_and_find_routes<'e>(
+    cluster: Cluster,
+    selected: &BTreeSet<HostName>,
+    terminal: OutputSettings<'e>,
+    needs_lints: bool,
+    arguments: &TargetArguments,
+) -> Result<Session<'e>, CliError> {
+    let hosts = cluster.hosts().iter().filter(|host| selected.contains(host.name()));
+    let targets = list_targets(hosts, arguments);
+    find_routes_during(terminal.environment, &arguments.connection, targets, || {
+        compile_session(cluster, selected, terminal, needs_lints)
+    })
 }
 
 /// Compiles only the hosts and pools that `limit` selects. Errors in the resources of other hosts are left to `check`.

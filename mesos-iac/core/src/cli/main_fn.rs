@@ -1,4 +1,4 @@
-use super::args::{Cli, Command, Format, GlobalArguments, InspectArguments, Selection};
+use super::args::{Cli, Command, Format, GlobalArguments, InspectArguments, Selection, TargetArguments};
 use super::commands::{self, ListSubject};
 use super::completions::{self, CompletionsArguments};
 use super::confirm_time;
@@ -13,6 +13,7 @@ use super::linked_agent;
 use super::only::remove_unselected;
 use super::other_tools;
 use super::registered::{self, CommandCx, ProgramCommand};
+use super::run_origin;
 use super::selection;
 use super::session::{OutputSettings, Session};
 use crate::lint::{self, Findings};
@@ -240,6 +241,11 @@ pub(super) fn run_built_in_command(
         let selected = selection::selected_names(&cluster, selection.limit.as_deref())?;
         limited_compile::compile_session(cluster, &selected, terminal, needs_lints)
     };
+    let for_run = |cluster: Cluster, target: &TargetArguments| {
+        run_origin::prefetch_commit();
+        let selected = selection::selected_names(&cluster, target.selection.limit.as_deref())?;
+        limited_compile::compile_and_find_routes(cluster, &selected, terminal, needs_lints, target)
+    };
     let inspect = |cluster, arguments: InspectArguments, view| {
         let session = limited(cluster, &arguments.target.selection)?;
         commands::run_read_only_command(&session, &arguments, view)
@@ -311,7 +317,7 @@ pub(super) fn run_built_in_command(
         Command::Plan(command) => {
             let cluster = define()?;
             confirm_time::reject_time_as_host(&cluster, &Environment::arguments())?;
-            commands::plan(&limited(cluster, &command.inspect.target.selection)?, &command)
+            commands::plan(&for_run(cluster, &command.inspect.target)?, &command)
         }
         Command::Show(command) => commands::show(&terminal, &command, || define().ok()?.compile().ok()),
         Command::BuildAgent(command) => commands::build_agent(&terminal, &command),
@@ -331,7 +337,7 @@ pub(super) fn run_built_in_command(
         Command::Status(command) if command.from.is_some() => {
             commands::status_from_store(terminal, &define()?, machines, &command)
         }
-        Command::Status(command) => commands::status(&limited(define()?, &command.inspect.target.selection)?, &command),
+        Command::Status(command) => commands::status(&for_run(define()?, &command.inspect.target)?, &command),
         Command::Unmanaged(command) if command.reads_store() => {
             commands::unmanaged(&compiled(define()?)?, machines, &command)
         }

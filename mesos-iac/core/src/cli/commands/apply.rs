@@ -114,7 +114,7 @@ pub(in crate::cli) fn apply(
         Some(saved) => saved.hosts.keys().cloned().collect_tree(),
         None => selection::selected_names(&cluster, target.selection.limit.as_deref())?,
     };
-    let session = limited_compile::compile_session(cluster, &selected, terminal, true)?;
+    let session = limited_compile::compile_and_find_routes(cluster, &selected, terminal, true, target)?;
     session
         .find_harm_to_clients(machines, |host| selected.contains(host))?
         .into_result(())?;
