@@ -83,16 +83,7 @@ impl Checkout {
     /// # Errors
     /// The checkout lacks the work of that run.
     pub(crate) fn require_current(&self, state: &Path) -> Result<(), StateError> {
-        // The history of 0.1 lacks the time of a commit, but no commit is younger than its run.
-        let last = Self::read(state)?.or_else(|| {
-            let origin = HistoryDirectory::new(state, false).last_push()?;
-            Some(Self {
-                commits: vec![shorten(&origin.commit?.id)],
-                time: origin.time / 1000,
-                ..Self::default()
-            })
-        });
-        let Some(last) = last.filter(|last| self.is_older_than(last)) else {
+        let Some(last) = Self::read(state)?.filter(|last| self.is_older_than(last)) else {
             return Ok(());
         };
         let [own, last] = [self, &last].map(|checkout| checkout.commits.first().cloned().unwrap_or_default());
@@ -122,7 +113,17 @@ impl Checkout {
     }
 
     fn read(state: &Path) -> Result<Option<Self>, StateError> {
-        Ok(disk::read(&state.join(FILE_NAME))?.and_then(|json| serde_json::from_slice(&json).ok()))
+        let stored = disk::read(&state.join(FILE_NAME))?.and_then(|json| serde_json::from_slice(&json).ok());
+
+        // The history of 0.1 lacks the time of a commit, but no commit is younger than its run.
+        Ok(stored.or_else(|| {
+            let origin = HistoryDirectory::new(state, false).last_push()?;
+            Some(Self {
+                commits: vec![shorten(&origin.commit?.id)],
+                time: origin.time / 1000,
+                ..Self::default()
+            })
+        }))
     }
 }
 
