@@ -14,7 +14,9 @@
 #   profile   on ten hosts: the processor time of each program in those runs. Installs `perf`
 #   peers     on ten hosts: edits and runs that change nothing, also with Ansible and pyinfra from PyPI
 #   release   on five hosts each: runs that change nothing and edits, with release 0.1.4 and with the checkout. Also after
-#             the hosts have held 100 secrets. Uses debug builds, as `cargo run` does, with static agents. Needs the Git history
+#             the hosts have held 100 secrets. Uses new projects with optimized agents. Needs the Git history
+#   new       on one host each: the processor time from `mesos-iac new` to the end of the first `apply`, with release 0.1.4
+#             and with the checkout. Needs the Git history
 #   hundred   on 100 hosts: runs that change nothing
 #   edit      on six hosts: the time to rebuild the program and run `plan` after an edit of its source code. Uses a
 #             debug build
@@ -25,12 +27,15 @@ set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cd "$HERE/../../../.."
 readonly FIGURE=${1:-ten} SOURCE=$HERE/reference_workload.rs
+# The builds of new projects, and the sources of release 0.1.4.
+readonly PROJECTS=$PWD/target/tmp/projects RELEASE=$PWD/target/tmp/releases/c284f939
 # Number of times that a first run, an edit and a run without changes are measured.
 readonly FIRST_RUNS=5 EDITS=7 IDLE_RUNS=15
 export MESOS_IAC_TESTBED_DURABLE=1
 
 case $FIGURE in
     ten | profile | peers | release | edit) HOSTS=(bench-0-{0..9}) ;;
+    new) HOSTS=(bench-0-{0..1}) ;;
     kinds) HOSTS=(bench-files bench-kinds) ;;
     hundred)
         HOSTS=(bench-2-{0..99})
@@ -86,16 +91,35 @@ build_optimized() {
     APPLY=("$PROGRAM" apply "${OPTIONS[@]}")
 }
 
-# Builds the workload in a new project. The program links its agent.
-build_default() {
-    local root=$PWD/target/tmp/default-path project=$SCRATCH/reference-workload program
-    cargo install --quiet --locked --force --debug --path mesos-iac/new --example mesos-iac --root "$root"
-    "$root/bin/mesos-iac" new "$project" >/dev/null 2>&1
+# Installs the command `mesos-iac` of a checkout. Arguments: NAME CHECKOUT
+install_command() {
+    cargo install --quiet --locked --force --debug --path "$2/mesos-iac/new" --example mesos-iac --root "$PROJECTS/$1"
+}
+
+install_release() {
+    mkdir -p "$RELEASE"
+    git archive c284f939 | tar -x -C "$RELEASE"
+    install_command 0.1.4 "$RELEASE"
+}
+
+# Builds the workload in a new project. Sets RUN to its program, and APPLY. Arguments: NAME, as for `install_command`.
+build_project() {
+    local project=$SCRATCH/$1/reference-workload settings program
+    mkdir "$SCRATCH/$1"
+    quietly "$PROJECTS/$1/bin/mesos-iac" new "$project"
     cp "$SOURCE" "$project/src/main.rs"
     cp -r "$HERE/templates" "$project"
-    program=$(cd "$project" && unset "${!CARGO_PROFILE_@}" && CARGO_TARGET_DIR=$root/target executable_of cargo build)
+    settings=(env --chdir "$project" "CARGO_TARGET_DIR=$PROJECTS/$1/target" "XDG_CACHE_HOME=$PROJECTS/$1/cache")
+    program=$(unset "${!CARGO_PROFILE_@}" && executable_of "${settings[@]}" cargo build)
+    RUN=("${settings[@]}" "CARGO_MANIFEST_DIR=$project" "$program")
+    APPLY=("${RUN[@]}" apply "${OPTIONS[@]:0:6}")
+}
+
+# The program links its agent.
+build_default() {
+    install_command checkout .
+    build_project checkout
     FLEET=$(executable_of cargo build --bench fleet)
-    APPLY=(env "CARGO_MANIFEST_DIR=$project" "$program" apply "${OPTIONS[@]:0:6}")
 }
 
 # Arguments: BUILD. Sets APPLY to the command of a build of `figure_ten`.
@@ -250,18 +274,10 @@ figure_peers() {
     done
 }
 
-# Builds today's workload and the agent with release 0.1.4, and sets APPLY_RELEASE.
+# Builds today's workload and the agent, as Getting started of release 0.1.4 does.
 build_release() {
-    local checkout=target/tmp/releases/c284f939 program agent
-    mkdir -p $checkout
-    git archive c284f939 | tar -x -C $checkout
-    cp -p "$SOURCE" $checkout/tests/testbed/bench
-    program=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --example reference_workload)
-    # Cargo would join the aliases `agent` of both checkouts.
-    agent=$(cd $checkout && CARGO_TARGET_DIR=target executable_of cargo build --profile agent --package mesos-iac \
-        --bin mesos-iac-agent --no-default-features --target x86_64-unknown-linux-gnu \
-        --config "target.x86_64-unknown-linux-gnu.rustflags=['-Ctarget-feature=+crt-static','-Crelocation-model=static']")
-    APPLY_RELEASE=("$program" apply "${OPTIONS[@]}" --agent "$agent")
+    build_project 0.1.4
+    quietly "${RUN[@]}" build-agent
 }
 
 # Arguments: COMMAND...
@@ -272,12 +288,11 @@ hold_secrets() {
 
 figure_release() {
     local case old new
+    install_release
     build_release
-    FLEET=$(executable_of cargo build --bench fleet)
-    PROGRAM=$(executable_of cargo build --example reference_workload)
-    AGENT=$(executable_of cargo agent)
-    old=("${APPLY_RELEASE[@]}" --limit 'bench-0-[0-4]')
-    new=("$PROGRAM" apply "${OPTIONS[@]}" --agent "$AGENT" --limit 'bench-0-[5-9]')
+    old=("${APPLY[@]}" --agent "$(sed -n 's/^built the agent for [^:]*: //p' "$SCRATCH/output")" --limit 'bench-0-[0-4]')
+    build_default
+    new=("${APPLY[@]}" --agent "$(executable_of cargo agent)" --limit 'bench-0-[5-9]')
     on_hosts 'systemctl stop cron'
     quietly testbed controller "${old[@]}"
     quietly testbed controller "${new[@]}"
@@ -299,6 +314,23 @@ figure_release() {
         sync
         measure edit checkout 2 "${new[@]}" --detailed-exitcode --set "rev=2$run"
     done
+}
+
+# Arguments: HOST BUILD...
+build_and_apply() {
+    "${@:2}"
+    quietly testbed controller "${APPLY[@]}" --limit "$1"
+}
+
+figure_new() {
+    local TIMEFORMAT='%U %S'
+    rm -rf "$PROJECTS"
+    install_release
+    install_command checkout .
+    { time build_and_apply "${HOSTS[0]}" build_release 2>&3; } 3>&2 2>>"$SCRATCH/times"
+    { time build_and_apply "${HOSTS[1]}" build_project checkout 2>&3; } 3>&2 2>>"$SCRATCH/times"
+    awk '{ seconds[NR] = $1 + $2 }
+        END { printf "processor seconds: 0.1.4 %.0f, checkout %.0f, ratio %.2f\n", seconds[1], seconds[2], seconds[2] / seconds[1] }' "$SCRATCH/times"
 }
 
 figure_hundred() {
