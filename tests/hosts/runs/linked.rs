@@ -20,6 +20,7 @@ fn program_of_cargo<'b>(bed: &'b Bed, name: &str) -> Program<'b> {
         "CARGO",
         "CARGO_HOME",
         "RUSTUP_HOME",
+        "RUSTUP_TOOLCHAIN",
         "CARGO_INCREMENTAL",
         "CARGO_PROFILE_DEV_DEBUG",
     ] {
