@@ -4,6 +4,7 @@ use super::environment::Environment;
 use super::exit_code;
 use crate::fleet::Stop;
 use std::io;
+use std::time::{Duration, Instant};
 use tokio::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -14,6 +15,10 @@ const FIRST_SIGNAL_MESSAGE: &str =
 /// Message after the second signal.
 const SECOND_SIGNAL_MESSAGE: &str =
     "\nexited: each host terminates its running command, and the next run reports the results\n";
+
+/// Time in which the hosts get the request to stop. Without that request, they take the exit for a lost connection, and
+/// let their commands go on.
+const STOP_DELIVERY_TIME: Duration = Duration::from_secs(1);
 
 /// Installs signal handlers. The first signal stops the run, and the second signal exits the program.
 ///
@@ -34,6 +39,7 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
     let mut hung_up = listen_to(SignalKind::hangup())?;
     drop(entered);
     let listen = async move {
+        let mut earliest_exit = None;
         for message in [FIRST_SIGNAL_MESSAGE, SECOND_SIGNAL_MESSAGE] {
             tokio::select! {
                 () = wait_for_signal(&mut interrupted) => {}
@@ -41,6 +47,9 @@ pub(super) fn stop_on_signals(stop: &Stop) -> io::Result<()> {
                 () = wait_for_signal(&mut hung_up) => {}
             }
             stop.request();
+            if let Some(time) = earliest_exit.replace(Instant::now() + STOP_DELIVERY_TIME) {
+                std::thread::sleep(time.saturating_duration_since(Instant::now()));
+            }
             Environment::print_to_stderr(message);
         }
         #[expect(
