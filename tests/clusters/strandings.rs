@@ -112,6 +112,7 @@ fn declare_extra(cx: &mut Cx<'_>, change: &str, version: u64) {
             let client = cx.add(file("/etc/deploy.password").content(password).mode(0o600));
             declare_cron(cx, client, version);
         }
+        "slow-script" | "slow-server" => declare_slow_service(cx, change, version),
         "reboot" => drop(cx.add(reboot().if_exists("/run/reboot-due"))),
         "database" | "unused-database" => {
             let password = Secret::from_env("NEW_PASSWORD");
@@ -156,6 +157,21 @@ fn declare_cron(cx: &mut Cx<'_>, client: Handle<File>, version: u64) {
     let options = format!("EXTRA_OPTS='{}'\n", if version == 0 { "" } else { "--misspelled" });
     let options = cx.add(file("/etc/default/cron").content(options));
     cx.add(service("cron").running().restart_on((client, options)));
+}
+
+/// Declares a service that needs two seconds to find out that only an even version works.
+fn declare_slow_service(cx: &mut Cx<'_>, name: &str, version: u64) {
+    let text = match name {
+        "slow-script" => format!("#!/bin/sh\nsleep 2\n[ $(({version} % 2)) = 0 ] && exec sleep infinity\n"),
+        _ => format!(
+            "#!/usr/bin/perl\nuse IO::Socket::INET;\nsleep 2;\ndie if {version} % 2;\n\
+             my $server = IO::Socket::INET->new(LocalAddr => '127.0.0.1:8090', Listen => 9, ReuseAddr => 1);\nsleep;\n"
+        ),
+    };
+    let path = format!("/opt/{name}");
+    let program = cx.add(file(&path).content(text).mode(0o755));
+    let unit = cx.add(unit_file(format!("{name}.service")).exec_start([path]));
+    cx.add(service(name).running().restart_on((program, unit)));
 }
 
 pub(crate) fn cluster() -> Result<Cluster> {

@@ -182,6 +182,23 @@ pub(super) fn port_in_use_fails_a_reload(bed: &Bed) {
     assert_eq!(server.served_version(), Some(0));
 }
 
+pub(super) fn late_failure_of_a_restart_is_restored(bed: &Bed) {
+    let server = Server::new(bed);
+    for (name, is_ready) in [
+        ("slow-script", "pgrep -fx 'sleep infinity'"),
+        ("slow-server", "bash -c '</dev/tcp/127.0.0.1/8090'"),
+    ] {
+        server.changed(name, 0).run(&["apply"], 0);
+        server.wait_until(is_ready);
+        server.changed(name, 2).run(&["apply"], 0);
+        let accepted = server.sh(&format!("{is_ready} >/dev/null && cat /opt/{name}"));
+
+        server.changed(name, 3).run(&["apply"], 4);
+        server.wait_until(is_ready);
+        assert_eq!(server.sh(&format!("cat /opt/{name}")), accepted);
+    }
+}
+
 pub(super) fn login_is_tested_with_its_new_password(bed: &Bed) {
     let server = Server::new(bed);
     server.sh("echo deploy:old-secret | chpasswd; echo 'deploy ALL=(ALL) ALL' >/etc/sudoers.d/zz");

@@ -43,6 +43,7 @@ pub(crate) fn groups() -> Vec<Group> {
             file_follows_the_password_of_the_login,
             login_is_tested_before_a_reboot,
             port_in_use_fails_a_reload,
+            late_failure_of_a_restart_is_restored,
             plan_names_what_keeps_a_directory,
         ),
         with_tests!(Group::new("database", HOST), on harmless: password_of_an_account_is_not_restored),

@@ -5,10 +5,13 @@
 
 use super::scope::CGROUP_MOUNT_POINTS;
 use std::fs;
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
 /// State of a listening socket in `/proc/net/tcp`.
 const LISTEN_STATE: &str = "0A";
+
+const SHELLS: [&str; 2] = ["bash", "dash"];
 
 /// The context switch counts of a sleeping process. If two snapshots are equal, the process did not run between them.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,10 +21,9 @@ impl ContextSwitchSnapshot {
     /// Takes a snapshot of the process in a service's cgroup. Returns `None` if the service may still be starting, for
     /// example because the process is not sleeping or the cgroup has several processes.
     pub(super) fn of_cgroup(cgroup: &str) -> Option<Self> {
-        let read = |root: &&str| fs::read_to_string(format!("{root}{cgroup}/cgroup.procs")).ok();
         // The cgroup may list several processes, such as a script and its command. The list then fails to parse as one
         // process ID, so the service counts as not idle.
-        Self::of_process(CGROUP_MOUNT_POINTS.iter().find_map(read)?.trim().parse().ok()?)
+        Self::of_process(list_processes(cgroup)?.trim().parse().ok()?)
     }
 
     fn of_process(id: u32) -> Option<Self> {
@@ -43,28 +45,75 @@ impl ContextSwitchSnapshot {
     }
 }
 
-/// Returns whether a process has at least one socket, and all its sockets are TCP listeners. Standard streams don't
-/// count. A listener is required, because a process without one may still be starting. Other sockets are not allowed,
-/// because a process that is connecting to another server may still exit, for example if its login is rejected.
+/// The signs by which a service shows that it has finished its start.
+#[derive(Clone, Copy)]
+pub(super) struct Readiness {
+    listens: bool,
+    /// False while a script prepares the start, or waits for another server.
+    has_left_its_script: bool,
+}
+
+impl Readiness {
+    pub(super) fn of(main: u32, cgroup: &str) -> Self {
+        let listens = |id| find_sockets(&Path::new("/proc").join(id)).is_some_and(|kinds| kinds.contains(&Socket::Listener));
+        let program = fs::read_link(format!("/proc/{main}/exe"));
+        Self {
+            listens: list_processes(cgroup).is_some_and(|list| list.lines().any(listens)),
+            has_left_its_script: program.is_ok_and(|path| !SHELLS.iter().any(|shell| path.ends_with(shell))),
+        }
+    }
+
+    pub(super) const fn lacks_a_sign_of(self, before: Self) -> bool {
+        before.listens && !self.listens || before.has_left_its_script && !self.has_left_its_script
+    }
+}
+
+fn list_processes(cgroup: &str) -> Option<String> {
+    let read = |root: &&str| fs::read_to_string(format!("{root}{cgroup}/cgroup.procs")).ok();
+    CGROUP_MOUNT_POINTS.iter().filter(|_| !cgroup.is_empty()).find_map(read)
+}
+
+/// Returns whether a process has at least one socket, and all its sockets are TCP listeners. A listener is required,
+/// because a process without one may still be starting. Other sockets are not allowed, because a process that is
+/// connecting to another server may still exit, for example if its login is rejected.
 fn has_only_listening_sockets(process: &Path) -> Option<bool> {
+    let sockets = find_sockets(process)?;
+    Some(!sockets.is_empty() && !sockets.contains(&Socket::Other))
+}
+
+#[derive(PartialEq, Eq)]
+enum Socket {
+    Listener,
+    Other,
+}
+
+/// Returns the sockets of a process. Standard streams don't count.
+fn find_sockets(process: &Path) -> Option<Vec<Socket>> {
     let mut inodes = Vec::new();
     for descriptor in fs::read_dir(process.join("fd")).ok()? {
         let descriptor = descriptor.ok()?;
-        let target = fs::read_link(descriptor.path()).ok()?;
+        // A busy server closes descriptors all the time.
+        let target = fs::read_link(descriptor.path()).unwrap_or_default();
         let inode = target.to_str().and_then(|target| target.strip_prefix("socket:["));
         if !matches!(descriptor.file_name().to_str(), Some("0" | "1" | "2")) {
             inodes.extend(inode.map(|inode| inode.trim_end_matches(']').to_owned()));
         }
     }
-    let has_sockets = !inodes.is_empty();
-    for table in ["net/tcp", "net/tcp6"] {
-        if !inodes.is_empty() {
-            let table = fs::read_to_string(process.join(table)).unwrap_or_default();
-            let listeners: Vec<&str> = table.lines().filter_map(listener_inode).collect();
-            inodes.retain(|inode| !listeners.contains(&inode.as_str()));
-        }
+
+    let mut listeners = Vec::new();
+    for table in ["net/tcp", "net/tcp6"].into_iter().filter(|_| !inodes.is_empty()) {
+        let Ok(table) = fs::File::open(process.join(table)) else {
+            continue;
+        };
+        // The kernel lists the listeners before the connections.
+        let lines = BufReader::new(table).lines().skip(1);
+        listeners.extend(lines.map_while(|line| listener_inode(&line.ok()?).map(str::to_owned)));
     }
-    Some(has_sockets && inodes.is_empty())
+    let classify = |inode| match listeners.contains(inode) {
+        true => Socket::Listener,
+        false => Socket::Other,
+    };
+    Some(inodes.iter().map(classify).collect())
 }
 
 /// Returns the inode from a line of `/proc/net/tcp`, if that socket is listening.
@@ -76,7 +125,6 @@ fn listener_inode(line: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::{BufRead as _, BufReader};
     use std::net::TcpListener;
     use std::os::fd::OwnedFd;
     use std::process::{Command, Stdio};

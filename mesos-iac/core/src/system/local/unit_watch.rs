@@ -2,7 +2,7 @@
 //! before the program has read its configuration.
 
 use super::bus_message::Value;
-use super::idle::ContextSwitchSnapshot;
+use super::idle::{ContextSwitchSnapshot, Readiness};
 use super::systemd::{
     AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, run_diagnostic,
     since_option,
@@ -35,6 +35,9 @@ const MAX_STARVED_TIME: Duration = Duration::from_secs(60);
 /// Time for which a resting nginx may start no worker after a reload. It tries a port for 2.5 seconds, and may
 /// wait much longer for the address of an upstream server.
 const MAX_FORK_TIME: Duration = Duration::from_secs(30);
+
+/// Time for which a watch waits until a restarted service is as ready as before.
+const MAX_START_TIME: Duration = Duration::from_secs(30);
 
 /// Unit of the times in `/proc`.
 const TICK_MILLISECONDS: u64 = 10;
@@ -100,6 +103,8 @@ pub(super) struct Watch<'w> {
     restarts_before: Option<u32>,
     /// The workers before a reload of nginx, which shows its success only by new ones.
     old_workers: Option<Vec<u32>>,
+    /// How the service looked before its restart, until it looks like that again.
+    awaited_readiness: Option<Readiness>,
     /// True if only a failure counts, because the unit need not keep running.
     may_end: bool,
     /// The watches of the units that do the work of a unit without a process.
@@ -147,8 +152,9 @@ impl<'w> Watch<'w> {
         since: SystemTime,
         declared_time: Option<Duration>,
     ) -> Result<(Self, bool)> {
-        let names = ["Type", "NRestarts", "MainPID"].map(|name| (SERVICE_INTERFACE, name));
-        let [service_type, restarts, main] = systemd.optional_properties(unit, names)?;
+        let names = ["Type", "NRestarts", "MainPID", "ControlGroup"].map(|name| (SERVICE_INTERFACE, name));
+        let [service_type, restarts, main, cgroup] = systemd.optional_properties(unit, names)?;
+        let main = into_number(main).filter(|id| *id != 0);
         let has_process = matches!(service_type, Value::Text(name) if name != "oneshot");
         let restarts_before = into_number(restarts);
         let time = match disturbance {
@@ -163,6 +169,7 @@ impl<'w> Watch<'w> {
             Disturbance::Start | Disturbance::Reload => declared_time.unwrap_or(WATCH_TIME),
         };
         let reloads_nginx = |main: &u32| disturbance == Disturbance::Reload && !time.is_zero() && is_nginx(*main);
+        let is_default_start = declared_time.is_none() && disturbance == Disturbance::Start;
         let watch = Self {
             systemd,
             unit: unit.to_owned(),
@@ -170,12 +177,15 @@ impl<'w> Watch<'w> {
             since,
             time,
             // Only a new listener shows that a program has read its configuration.
-            ends_when_idle: declared_time.is_none() && disturbance == Disturbance::Start,
+            ends_when_idle: is_default_start,
             restarts_before,
-            old_workers: into_number(main)
+            old_workers: main
                 .filter(reloads_nginx)
                 .map(children_of)
                 .filter(|old| !old.is_empty()),
+            awaited_readiness: main
+                .filter(|_| is_default_start && has_process)
+                .map(|main| Readiness::of(main, &into_text(cgroup))),
             may_end: false,
             parts: Vec::new(),
         };
@@ -268,8 +278,15 @@ impl<'w> Watch<'w> {
         let (mut has_ended, mut has_returned) = (false, false);
         let mut first_times = BTreeMap::new();
         let mut excused = u32::from(!is_start);
+        let start_deadline = Instant::now() + MAX_START_TIME;
         loop {
             let sample = self.sample()?;
+            if Instant::now() >= start_deadline {
+                self.awaited_readiness = None;
+            }
+            if self.is_starting(&sample) {
+                deadline = Instant::now() + remaining + MAX_EXTRA_TIME;
+            }
             // A restart by hand resets the count.
             self.restarts_before = self.restarts_before.min(sample.restarts);
             let restarts = sample.restarts.unwrap_or(0) - self.restarts_before.unwrap_or(0);
@@ -325,21 +342,22 @@ impl<'w> Watch<'w> {
     }
 
     /// Sleeps until systemd should be asked again. Returns the time that then remains.
-    fn pause(&self, sample: &Sample, mut remaining: Duration) -> Duration {
+    fn pause(&mut self, sample: &Sample, mut remaining: Duration) -> Duration {
         let is_active = sample.phase == Phase::Active;
+        let ends_when_idle = self.ends_when_idle;
         // Without a count of restarts, a failure shows only for a moment.
         let interval = match is_active && sample.restarts.is_some() {
             true => QUERY_INTERVAL,
             false => POLL_INTERVAL,
         };
         let snapshot = || {
-            (self.ends_when_idle && is_active && !sample.cgroup.is_empty())
+            (ends_when_idle && is_active && !sample.cgroup.is_empty())
                 .then(|| ContextSwitchSnapshot::of_cgroup(&sample.cgroup))?
         };
         let (started, mut previous) = (Instant::now(), snapshot());
         loop {
             std::thread::sleep(POLL_INTERVAL);
-            if is_active && sample.main_process.is_none_or(|process| self.is_resting(process)) {
+            if is_active && !self.is_starting(sample) && sample.main_process.is_none_or(|process| self.is_resting(process)) {
                 remaining = remaining.saturating_sub(POLL_INTERVAL);
             }
             let current = snapshot();
@@ -351,6 +369,16 @@ impl<'w> Watch<'w> {
             }
             previous = current;
         }
+    }
+
+    /// Returns whether a restarted service has not yet been as ready as before.
+    fn is_starting(&mut self, sample: &Sample) -> bool {
+        let Some(main) = sample.main_process.filter(|_| sample.phase == Phase::Active) else {
+            return false;
+        };
+        self.awaited_readiness
+            .take_if(|before| !Readiness::of(main, &sample.cgroup).lacks_a_sign_of(*before));
+        self.awaited_readiness.is_some()
     }
 
     /// Returns whether the main process sleeps, and none of its workers needs a processor.
