@@ -30,7 +30,8 @@ use std::any::Any;
 pub struct User {
     #[param(argument, named_on)]
     name: String,
-    /// Ensures that the user does not exist. The home directory is kept.
+    /// Ensures that the user does not exist. The home directory is kept. Fails while the user has a process, so use
+    /// `Account::disabled` for a person who leaves.
     #[param(absent)]
     present: bool,
     /// Sets the numeric ID. Unmanaged by default.
