@@ -55,7 +55,9 @@ pub(super) struct Readiness {
 
 impl Readiness {
     pub(super) fn of(main: u32, cgroup: &str) -> Self {
-        let listens = |id| find_sockets(&Path::new("/proc").join(id)).is_some_and(|kinds| kinds.contains(&Socket::Listener));
+        let listens = |id: &str| {
+            find_sockets(&Path::new("/proc").join(id)).is_some_and(|kinds| kinds.contains(&Socket::Listener))
+        };
         let program = fs::read_link(format!("/proc/{main}/exe"));
         Self {
             listens: list_processes(cgroup).is_some_and(|list| list.lines().any(listens)),

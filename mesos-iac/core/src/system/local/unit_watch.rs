@@ -357,7 +357,10 @@ impl<'w> Watch<'w> {
         let (started, mut previous) = (Instant::now(), snapshot());
         loop {
             std::thread::sleep(POLL_INTERVAL);
-            if is_active && !self.is_starting(sample) && sample.main_process.is_none_or(|process| self.is_resting(process)) {
+            if is_active
+                && !self.is_starting(sample)
+                && sample.main_process.is_none_or(|process| self.is_resting(process))
+            {
                 remaining = remaining.saturating_sub(POLL_INTERVAL);
             }
             let current = snapshot();
