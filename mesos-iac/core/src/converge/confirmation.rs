@@ -208,7 +208,7 @@ impl Run<'_, '_> {
             if has_new_files && self.store.ledger().owed.contains_key(&entry.id) {
                 let problem = format!("{} has not read its new files, so no login can test them", entry.id);
                 let note = self.fall_back(entry, None, problem);
-                self.emit(Event::Noted(note));
+                self.emit(Event::Noted(note.replace('\n', "; ")));
             }
         }
     }
