@@ -100,7 +100,7 @@ pub(super) fn service_survives_a_kill_during_its_restart(bed: &Bed) {
 pub(super) fn unconfirmed_run_of_0_1_4_is_reverted(bed: &Bed) {
     let program = Program::new(bed, earlier_program()).with_agent(&builds::earlier_release().agent);
     let earlier = Server::with_program(bed, program);
-    let running = start_hanging_dump(&earlier, "dump+keys", &["apply", "--confirm=10m"]);
+    let running = start_hanging_dump(&earlier, "keys+dump", &["apply", "--confirm=10m"]);
     earlier.sh(&format!("systemctl stop 'mesos-iac-undo-*'; {KILL_AGENT}"));
     running.kill();
     earlier.sh("cd /var/lib/mesos-iac/undo; grep token armed.json && test -s steps");
@@ -125,7 +125,8 @@ pub(super) fn second_interrupt_ends_a_command(bed: &Bed) {
 
 pub(super) fn lost_connection_ends_a_command_in_time(bed: &Bed) {
     let server = Server::new(bed);
-    let running = start_hanging_dump(&server, "dump+keys", &["apply", "--confirm=5s"]);
+    let running = start_hanging_dump(&server, "keys+dump", &["apply", "--confirm=5s"]);
+    assert!(!server.admits_operator());
     let cut = bed.disrupt(CUT, MEND, HOST[0]);
     server.wait_until_idle();
     drop((cut, running));
