@@ -3,6 +3,7 @@
 use super::server::Server;
 use crate::bed::Bed;
 use crate::builds;
+use crate::program::Program;
 
 pub(super) fn declared_login_replaces_that_of_the_run(bed: &Bed) {
     let server = Server::new(bed);
@@ -48,23 +49,84 @@ pub(super) fn allowed_lockout_stays(bed: &Bed) {
     assert!(!server.admits_operator());
 }
 
+/// Runs a script in the directory of the test. `commit TIME NAME` commits a new file.
+fn run_git(bed: &Bed, script: &str) {
+    let commit = "commit() { echo $2 >$2; git add .; at $1; git commit -qm $2 $3; }
+            at() { export GIT_COMMITTER_DATE=\"170000$1 +0000\" GIT_AUTHOR_DATE=\"170000$1 +0000\"; }";
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-ec", &format!("{commit}; {script}")]);
+    shell.envs(["GIT_AUTHOR_NAME", "GIT_COMMITTER_NAME", "EMAIL"].map(|name| (name, "a@example.org")));
+    assert!(shell.current_dir(bed.path("")).status().unwrap().success(), "{script}");
+}
+
+fn in_checkout<'b>(server: &Server<'b>, checkout: &str, version: u64) -> Program<'b> {
+    let program = server.changed("", version).with_env_var("CI", "");
+    program.in_directory(&server.bed.path(checkout))
+}
+
+#[track_caller]
+fn assert_checkout_is_refused(server: &Server<'_>, checkout: &str) {
+    let (before, program) = (server.sh("cat /srv/data/version"), in_checkout(server, checkout, 99));
+    program.run(&["plan"], 0).assert_output_contains("--undo");
+    program.run(&["apply"], 4).assert_output_contains("--undo");
+    assert_eq!(server.sh("cat /srv/data/version"), before);
+}
+
+pub(super) fn unmerged_work_needs_undo(bed: &Bed) {
+    let server = Server::new(bed);
+    let apply = |checkout, version| drop(in_checkout(&server, checkout, version).run(&["apply"], 0));
+    run_git(
+        bed,
+        "touch Cargo.toml; git init -q -b main first; cd first; mkdir cluster; echo bob >cluster/users; commit 0000 notes; cd ..
+        git clone -q --bare first shared.git; git clone -q shared.git anna; git clone -q shared.git ben",
+    );
+
+    // Changes outside the package do not count.
+    run_git(bed, "echo idea >>anna/notes");
+    apply("anna/cluster", 1);
+    apply("ben/cluster", 2);
+
+    // Anna applies before she commits, and Ben commits without pulling.
+    run_git(
+        bed,
+        "cd anna; echo bob left >cluster/users; touch -d @1700000100 cluster/users",
+    );
+    apply("anna/cluster", 3);
+    apply("anna/cluster", 4);
+    assert_checkout_is_refused(&server, "ben/cluster");
+    run_git(
+        bed,
+        "cd anna; commit 0200 leaver; git push -q; cd ../ben; commit 0300 unrelated",
+    );
+    assert_checkout_is_refused(&server, "ben/cluster");
+    run_git(bed, "cd ben; git pull -q --rebase; git push -q");
+    apply("ben/cluster", 5);
+
+    // An uncommitted change may make no difference to the host.
+    run_git(bed, "cd anna; git pull -q; echo >>cluster/users");
+    apply("anna/cluster", 5);
+    apply("ben/cluster", 5);
+
+    // The main branch moves on while Anna's branch waits for a review.
+    run_git(
+        bed,
+        "cd anna; git checkout -qb review; echo eve left >>cluster/users; commit 0400 eve; git push -q origin review
+        cd ../ben; git fetch -q; sed -i '1i kim' cluster/users; commit 0500 kim; git push -q",
+    );
+    apply("anna/cluster", 6);
+    assert_checkout_is_refused(&server, "ben/cluster");
+    run_git(
+        bed,
+        "cd ben; git merge -q --squash origin/review; commit 0600 squashed; git push -q",
+    );
+    apply("ben/cluster", 7);
+}
+
 pub(super) fn older_checkout_needs_undo(bed: &Bed) {
     let server = Server::new(bed);
-    let git = |script: &str| {
-        let commit = "commit() { echo $2 >$2; git add .; at $1; git commit -qm $2 $3; }
-            at() { export GIT_COMMITTER_DATE=\"170000$1 +0000\" GIT_AUTHOR_DATE=\"170000$1 +0000\"; }";
-        let mut shell = std::process::Command::new("sh");
-        shell.args(["-ec", &format!("{commit}; {script}")]);
-        shell.envs(["GIT_AUTHOR_NAME", "GIT_COMMITTER_NAME", "EMAIL"].map(|name| (name, "a@example.org")));
-        assert!(shell.current_dir(bed.path("")).status().unwrap().success(), "{script}");
-    };
-    let from = |checkout, version| server.changed("", version).in_directory(&bed.path(checkout));
-    let assert_is_refused = |checkout| {
-        let before = server.sh("cat /srv/data/version");
-        from(checkout, 99).run(&["plan"], 0).assert_output_contains("--undo");
-        from(checkout, 99).run(&["apply"], 4).assert_output_contains("--undo");
-        assert_eq!(server.sh("cat /srv/data/version"), before);
-    };
+    let git = |script: &str| run_git(bed, script);
+    let from = |checkout, version| in_checkout(&server, checkout, version);
+    let assert_is_refused = |checkout| assert_checkout_is_refused(&server, checkout);
 
     git(
         "touch Cargo.toml; mkdir plain; git init -q -b main new; cd new; commit 0000 one; git clone -q . ../old; commit 0100 two",
@@ -151,9 +213,7 @@ pub(super) fn older_checkout_needs_undo(bed: &Bed) {
         built.display(),
         source.display()
     ));
-    let stale = from("fresh", 18)
-        .with_executable(&bed.path("program"))
-        .with_env_var("CI", "");
+    let stale = from("fresh", 18).with_executable(&bed.path("program"));
     stale.run(&["apply"], 1).assert_output_contains("build it again");
     git("touch program");
     stale.run(&["apply"], 0);

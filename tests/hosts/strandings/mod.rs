@@ -46,6 +46,7 @@ pub(crate) fn groups() -> Vec<Group> {
             late_failure_of_a_restart_is_restored,
             plan_names_what_keeps_a_directory,
         ),
+        with_tests!(Group::new("colleagues", HOST), on harmless: unmerged_work_needs_undo),
         with_tests!(Group::new("database", HOST), on harmless: password_of_an_account_is_not_restored),
         with_tests!(Group::new("ufw", HOST), on harmless: rate_limit_of_ufw_reverts_nothing),
         with_tests!(Group::new("unfinished", HOST), on unfinished:

@@ -5,6 +5,7 @@ mod agents;
 mod args;
 mod built_agents;
 mod cargo_project;
+mod checkout;
 mod commands;
 mod completions;
 mod confirm_time;

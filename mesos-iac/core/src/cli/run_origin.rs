@@ -1,16 +1,13 @@
 //! Determines the person, the commit and the note that hosts record with a run.
 
 use super::environment::Environment;
-use super::error::CliError;
 use super::host_run::{RunRequest, Secrets};
 use super::in_lab::non_empty_variable;
-use super::revision::list_sources;
 use crate::model::Redactor;
 use crate::plan::Stamp;
 use crate::state::history::{Commit, RunOrigin};
-use crate::state::{Checkout, ListedCommit};
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::sync::mpsc::channel;
@@ -28,110 +25,15 @@ static COMMIT: LazyLock<Option<Commit>> = LazyLock::new(|| match name_from_varia
     None => ask_git(),
 });
 
-/// Number of commits that hosts get to compare two checkouts. Beyond them, the times of the commits decide.
-const MAX_ANCESTORS: &str = "--max-count=50";
-
-/// Patterns for the main branch of a remote.
-const MAINLINES: [&str; 3] = ["--remotes=*/HEAD", "--remotes=*/main", "--remotes=*/master"];
-
-static CHECKOUT: LazyLock<Option<Checkout>> = LazyLock::new(|| {
-    let directory = find_checkout()?;
-    directory.ancestors().find(|parent| parent.join(".git").exists())?;
-    // An installed program may run in an unrelated repository.
-    directory
-        .ancestors()
-        .find(|parent| parent.join("Cargo.toml").exists())?;
-    read_checkout()
-});
-
-fn read_checkout() -> Option<Checkout> {
-    let ask = |words: &[&str]| String::from_utf8(git(words)?).ok();
-    let format = "--format=%H %T %ct %at %D";
-    let list = ask(&[
-        "log",
-        "--no-show-signature",
-        "--decorate=full",
-        format,
-        MAX_ANCESTORS,
-        "HEAD",
-        "--",
-    ])?;
-    let newest = list.lines().next()?;
-    let branch = newest
-        .split_once("HEAD -> refs/heads/")
-        .and_then(|(_, names)| names.split(',').next());
-
-    let is_tip_of_mainline = newest.split([' ', ',']).any(|name| {
-        let branch = name.strip_prefix("refs/remotes/").and_then(|name| name.split_once('/'));
-        matches!(branch, Some((_, "HEAD" | "main" | "master")))
-    });
-
-    // Colleagues build on the main branch of a remote. A clone without that branch has only the other branches.
-    let (mut unshared, mut replaced) = (String::new(), String::new());
-    if !is_tip_of_mainline {
-        let outside = |others: &[&str]| ask(&[&["rev-list", MAX_ANCESTORS, "HEAD", "--not"], others, &["--"]].concat());
-        unshared = outside(&MAINLINES)?;
-        if unshared.lines().count() == list.lines().count() {
-            let own = format!("--exclude={}", branch.unwrap_or("HEAD"));
-            unshared = outside(&[&own, "--branches", "--remotes"])?;
-        }
-        let former =
-            branch.and_then(|name| ask(&["rev-list", "-g", MAX_ANCESTORS, &format!("refs/heads/{name}"), "--"]));
-        replaced = former.unwrap_or_default();
-    }
-
-    let commits = list.lines().filter_map(|line| {
-        let mut words = line.split(' ');
-        let (id, tree) = (words.next()?, words.next()?);
-        Some(ListedCommit {
-            id,
-            tree,
-            time: words.next()?.parse().ok()?,
-            author_time: words.next()?.parse().ok()?,
-            is_shared: !unshared.contains(id),
-        })
-    });
-    let replaced: Vec<_> = replaced.lines().filter(|id| !list.contains(id)).collect();
-    Checkout::new(&commits.collect::<Vec<_>>(), &replaced)
-}
-
-/// Returns the commit of the definition with its newest ancestors, or `None` without Git.
-pub(super) fn checkout() -> Option<Checkout> {
-    CHECKOUT.clone()
-}
-
-/// Rejects a program that was built before the last change of its checkout. Hosts would take its old definition for
-/// that of the new commit.
-pub(super) fn require_current_build() -> Result<(), CliError> {
-    // Cargo has just checked the build. CI may get the program from an earlier job, and the sources afterwards.
-    if ["CARGO_MANIFEST_DIR", "CI"]
-        .into_iter()
-        .any(|name| non_empty_variable(name).is_some())
-    {
-        return Ok(());
-    }
-    let find_newer_source = || {
-        let modified = |path: &Path| path.metadata().and_then(|metadata| metadata.modified()).ok();
-        let program = std::env::current_exe().ok()?;
-        let built = modified(&program)?;
-        let mut sources = list_sources(&program).ok()?.into_iter();
-        sources.find(|source| modified(source).is_some_and(|time| time > built))
-    };
-
-    match find_newer_source().filter(|_| CHECKOUT.is_some()) {
-        Some(source) => Err(
-            CliError::usage(format!("this program is older than {}", source.display()))
-                .with_hint("build it again, or add `--undo` to apply its old definition"),
-        ),
-        None => Ok(()),
-    }
+pub(super) fn has_uncommitted_changes() -> bool {
+    COMMIT.as_ref().is_some_and(|commit| commit.is_dirty)
 }
 
 /// Starts to look up the commit, so that Git works while the definition compiles.
 pub(super) fn prefetch_commit() {
     // Without the thread, the first use looks up the commit.
     std::thread::Builder::new().spawn(|| LazyLock::force(&COMMIT)).ok();
-    std::thread::Builder::new().spawn(|| LazyLock::force(&CHECKOUT)).ok();
+    std::thread::Builder::new().spawn(super::checkout::current).ok();
 }
 
 /// Returns the time and the commit for the pages and the saved plan of this command.
@@ -187,13 +89,13 @@ fn name_from_variable(variable: &str) -> Option<String> {
 }
 
 /// Returns the package that `cargo run` has started, or else the working directory.
-fn find_checkout() -> Option<PathBuf> {
+pub(super) fn find_checkout() -> Option<PathBuf> {
     let package = non_empty_variable("CARGO_MANIFEST_DIR").map(PathBuf::from);
     package.or_else(|| std::env::current_dir().ok())
 }
 
 /// Returns the output of a successful call of Git in the checkout.
-fn git(words: &[&str]) -> Option<Vec<u8>> {
+pub(super) fn git(words: &[&str]) -> Option<Vec<u8>> {
     let output = Command::new("git")
         .args(words)
         .current_dir(find_checkout()?)

@@ -28,6 +28,12 @@ pub struct Checkout {
     replaced: Vec<String>,
     /// The author's times of the commits of `trees`. A rebase keeps them, also in a clone without `replaced`.
     author_times: Vec<u64>,
+    /// The commits of other branches whose changes this checkout is known to lack.
+    pub(crate) unmerged: Vec<String>,
+    /// Tells one clone from another.
+    pub(crate) clone_id: u64,
+    /// Time of the last uncommitted change.
+    pub(crate) edit_time: Option<u64>,
 }
 
 /// A commit as Git lists it.
@@ -40,11 +46,11 @@ pub(crate) struct ListedCommit<'c> {
     pub(crate) is_shared: bool,
 }
 
-fn shorten(id: &str) -> String {
-    id.chars().take(ID_LENGTH).collect()
-}
-
 impl Checkout {
+    pub(crate) fn shorten(id: &str) -> String {
+        id.chars().take(ID_LENGTH).collect()
+    }
+
     /// Takes the commits from the newest one.
     #[cfg(feature = "controller")]
     pub(crate) fn new(commits: &[ListedCommit<'_>], replaced: &[&str]) -> Option<Self> {
@@ -53,12 +59,13 @@ impl Checkout {
             .iter()
             .filter(|commit| commit.id == newest.id || !commit.is_shared);
         Some(Self {
-            commits: commits.iter().map(|commit| shorten(commit.id)).collect(),
+            commits: commits.iter().map(|commit| Self::shorten(commit.id)).collect(),
             time: newest.time,
             shared_time: commits.iter().find(|commit| commit.is_shared).unwrap_or(newest).time,
-            trees: own.clone().map(|commit| shorten(commit.tree)).collect(),
-            replaced: replaced.iter().copied().map(shorten).collect(),
+            trees: own.clone().map(|commit| Self::shorten(commit.tree)).collect(),
+            replaced: replaced.iter().copied().map(Self::shorten).collect(),
             author_times: own.map(|commit| commit.author_time).collect(),
+            ..Self::default()
         })
     }
 
@@ -75,30 +82,43 @@ impl Checkout {
                 .first()
                 .is_some_and(|time| self.author_times.contains(time));
         let time = if is_rewritten { self.time } else { self.shared_time };
-        !self.contains(other) && (other.contains(self) || time < other.time)
+        let is_unmerged = !is_rewritten && other.commits.first().is_some_and(|id| self.unmerged.contains(id));
+        !self.contains(other) && (other.contains(self) || is_unmerged || time < other.time)
     }
 
-    /// Compares this checkout with that of the last run.
+    /// Uncommitted changes reach another clone only in a later commit.
+    fn lacks_edits_of(&self, other: &Self) -> bool {
+        self.clone_id != other.clone_id && other.edit_time.is_some_and(|time| self.shared_time < time)
+    }
+
+    /// Compares this checkout with that of the last run. `is_applied` tells whether both have the same catalog.
     ///
     /// # Errors
     /// The checkout lacks the work of that run.
-    pub(crate) fn require_current(&self, state: &Path) -> Result<(), StateError> {
-        let Some(last) = Self::read(state)?.filter(|last| self.is_older_than(last)) else {
-            return Ok(());
+    pub(crate) fn require_current(&self, state: &Path, is_applied: impl FnOnce() -> bool) -> Result<(), StateError> {
+        let name = |checkout: &Self| checkout.commits.first().cloned().unwrap_or_default();
+        let lacks = match Self::read(state)? {
+            Some(last) if self.is_older_than(&last) => format!("commit {}", name(&last)),
+            Some(last) if self.lacks_edits_of(&last) && !is_applied() => "the uncommitted changes".to_owned(),
+            _ => return Ok(()),
         };
-        let [own, last] = [self, &last].map(|checkout| checkout.commits.first().cloned().unwrap_or_default());
-        Err(StateError::OlderCheckout { own, last })
+        Err(StateError::OlderCheckout { own: name(self), lacks })
     }
 
     /// Records this checkout as that of the last run, and returns the previous one. The caller must hold the host's lock.
     ///
     /// # Errors
     /// The checkout lacks the work of the last run, and `undoes` is not set.
-    pub(crate) fn replace_last(&self, state: &Path, undoes: bool) -> Result<Option<Self>, StateError> {
+    pub(crate) fn replace_last(
+        &self,
+        state: &Path,
+        undoes: bool,
+        is_applied: impl FnOnce() -> bool,
+    ) -> Result<Option<Self>, StateError> {
         let last = Self::read(state)?;
         if last.as_ref() != Some(self) {
             if !undoes {
-                self.require_current(state)?;
+                self.require_current(state, is_applied)?;
             }
             Self::write(Some(self), state)?;
         }
@@ -119,7 +139,7 @@ impl Checkout {
         Ok(stored.or_else(|| {
             let origin = HistoryDirectory::new(state, false).last_push()?;
             Some(Self {
-                commits: vec![shorten(&origin.commit?.id)],
+                commits: vec![Self::shorten(&origin.commit?.id)],
                 time: origin.time / 1000,
                 ..Self::default()
             })

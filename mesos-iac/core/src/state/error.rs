@@ -53,15 +53,15 @@ pub enum StateError {
     },
     /// The checkout is older than the commit of the host's last run.
     #[error(
-        "cannot apply commit {}: it lacks commit {} of the last run on the host",
+        "cannot apply commit {}: it lacks {} of the last run on the host",
         visible(own),
-        visible(last)
+        visible(lacks)
     )]
     OlderCheckout {
         /// Commit of the checkout.
         own: String,
-        /// Commit of the last run.
-        last: String,
+        /// The commit or the changes of the last run.
+        lacks: String,
     },
     /// The host pulls, and is paused or frozen. The text has the author and the reason.
     #[error("cannot change the host: it is {}", visible(.0))]
@@ -129,7 +129,7 @@ impl StateError {
                  file is lost"
             }
             Self::OlderCheckout { .. } => {
-                "pull or merge that commit and build again, or add `--undo` to take its changes back"
+                "pull or merge that work and build again, or add `--undo` to take it back; `history` names its author"
             }
             Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
             Self::Io { .. } => "check the disk of the host, and try again",

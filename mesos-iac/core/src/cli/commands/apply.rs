@@ -5,7 +5,7 @@ use crate::cli::host_run::{RunRequest, execute};
 use crate::cli::only::OnlyArgument;
 use crate::cli::plan_file::{PlanFileUsage, load};
 use crate::cli::session::OutputSettings;
-use crate::cli::{limited_compile, run_origin, selection, windows};
+use crate::cli::{checkout, limited_compile, run_origin, selection, windows};
 use crate::collect::CollectTree as _;
 use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::model::Cluster;
@@ -119,7 +119,7 @@ pub(in crate::cli) fn apply(
         .find_harm_to_clients(machines, |host| selected.contains(host))?
         .into_result(())?;
     if !arguments.undo && target.sandbox.is_none() {
-        run_origin::require_current_build()?;
+        checkout::require_current_build()?;
     }
     let request = RunRequest {
         command: "apply",
@@ -129,7 +129,7 @@ pub(in crate::cli) fn apply(
             fail_fast: arguments.fail_fast,
             prune: arguments.prune,
             force: arguments.force,
-            checkout: run_origin::checkout(),
+            checkout: checkout::current(),
             undoes: arguments.undo,
             confirm: Some(login_test(arguments.confirm.unwrap_or(DEFAULT_TIME_LIMIT))?)
                 .filter(|_| !arguments.allow_lockout),

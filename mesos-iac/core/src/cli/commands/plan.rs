@@ -6,7 +6,7 @@ use crate::cli::exit_code::{Grade, Verdict};
 use crate::cli::host_run::{RunRequest, execute, execute_and_observe};
 use crate::cli::only::OnlyArgument;
 use crate::cli::plan_file::{self, PlanFileUsage};
-use crate::cli::run_origin::{checkout, stamp};
+use crate::cli::run_origin::stamp;
 use crate::cli::session::Session;
 use crate::coordinator::{RollingUpdateOptions, RunSettings};
 use crate::report::{FleetResults, Language, Paint, Review, View};
@@ -145,7 +145,7 @@ pub(in crate::cli) fn read_only_run(view: View) -> RunRequest<'static> {
         },
         options: RunOptions {
             force: matches!(view, View::Status | View::Pending),
-            checkout: checkout(),
+            checkout: crate::cli::checkout::current(),
             ..RunOptions::default()
         },
         view,
