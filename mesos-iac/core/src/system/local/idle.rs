@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 /// State of a listening socket in `/proc/net/tcp`.
 const LISTEN_STATE: &str = "0A";
 
-const SHELLS: [&str; 2] = ["bash", "dash"];
+/// Programs that a main process runs before it becomes the service. systemd's own has just forked it.
+const STARTERS: [&str; 5] = ["bash", "dash", "env", "systemd", "systemd-executor"];
 
 /// The context switch counts of a sleeping process. If two snapshots are equal, the process did not run between them.
 #[derive(Debug, PartialEq, Eq)]
@@ -58,10 +59,11 @@ impl Readiness {
         let listens = |id: &str| {
             find_sockets(&Path::new("/proc").join(id)).is_some_and(|kinds| kinds.contains(&Socket::Listener))
         };
-        let program = fs::read_link(format!("/proc/{main}/exe"));
+        let program = fs::read_link(format!("/proc/{main}/exe")).unwrap_or_default();
+        let name = program.file_name().map(|name| name.to_string_lossy());
         Self {
             listens: list_processes(cgroup).is_some_and(|list| list.lines().any(listens)),
-            has_left_its_script: program.is_ok_and(|path| !SHELLS.iter().any(|shell| path.ends_with(shell))),
+            has_left_its_script: name.is_some_and(|name| !STARTERS.contains(&name.trim_end_matches(" (deleted)"))),
         }
     }
 

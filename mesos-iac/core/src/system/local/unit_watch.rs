@@ -155,7 +155,8 @@ impl<'w> Watch<'w> {
         let names = ["Type", "NRestarts", "MainPID", "ControlGroup"].map(|name| (SERVICE_INTERFACE, name));
         let [service_type, restarts, main, cgroup] = systemd.optional_properties(unit, names)?;
         let main = into_number(main).filter(|id| *id != 0);
-        let has_process = matches!(service_type, Value::Text(name) if name != "oneshot");
+        let has_process = matches!(&service_type, Value::Text(name) if name != "oneshot");
+        let reports_readiness = into_text(service_type).starts_with("notify");
         let restarts_before = into_number(restarts);
         let time = match disturbance {
             Disturbance::OtherChanges(ago) if has_process => {
@@ -169,7 +170,6 @@ impl<'w> Watch<'w> {
             Disturbance::Start | Disturbance::Reload => declared_time.unwrap_or(WATCH_TIME),
         };
         let reloads_nginx = |main: &u32| disturbance == Disturbance::Reload && !time.is_zero() && is_nginx(*main);
-        let is_default_start = declared_time.is_none() && disturbance == Disturbance::Start;
         let watch = Self {
             systemd,
             unit: unit.to_owned(),
@@ -177,14 +177,14 @@ impl<'w> Watch<'w> {
             since,
             time,
             // Only a new listener shows that a program has read its configuration.
-            ends_when_idle: is_default_start,
+            ends_when_idle: declared_time.is_none() && disturbance == Disturbance::Start,
             restarts_before,
             old_workers: main
                 .filter(reloads_nginx)
                 .map(children_of)
                 .filter(|old| !old.is_empty()),
             awaited_readiness: main
-                .filter(|_| is_default_start && has_process)
+                .filter(|_| disturbance == Disturbance::Start && !time.is_zero() && !reports_readiness)
                 .map(|main| Readiness::of(main, &into_text(cgroup))),
             may_end: false,
             parts: Vec::new(),
