@@ -117,6 +117,11 @@ pub(super) fn unmerged_work_needs_undo(bed: &Bed) {
     assert_checkout_is_refused(&server, "ben/cluster");
     run_git(
         bed,
+        "cd anna; at 0450; git commit -q --amend -m reworded; git push -qf origin review; cd ../ben; git fetch -q",
+    );
+    assert_checkout_is_refused(&server, "ben/cluster");
+    run_git(
+        bed,
         "cd ben; git merge -q --squash origin/review; commit 0600 squashed; git push -q",
     );
     apply("ben/cluster", 7);

@@ -4,17 +4,14 @@ use super::error::CliError;
 use super::in_lab::non_empty_variable;
 use super::revision::list_sources;
 use super::run_origin::{find_checkout, git, has_uncommitted_changes};
+use super::unmerged::list_unmerged_commits;
 use crate::state::{Checkout, ListedCommit};
-use std::collections::HashSet;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 /// Number of commits that hosts get to compare two checkouts. Beyond them, the times of the commits decide.
 const MAX_ANCESTORS: &str = "--max-count=50";
-
-/// Number of other branches, from the newest one, whose changes are looked for in the checkout.
-const MAX_BRANCHES: &str = "--count=20";
 
 /// Patterns for the main branch of a remote.
 const MAINLINES: [&str; 3] = ["--remotes=*/HEAD", "--remotes=*/main", "--remotes=*/master"];
@@ -27,13 +24,17 @@ static CHECKOUT: LazyLock<Option<Checkout>> = LazyLock::new(|| {
         .ancestors()
         .find(|parent| parent.join("Cargo.toml").exists())?;
     let mut checkout = read_commits()?;
-    checkout.unmerged = list_unmerged_commits().unwrap_or_default();
+    // The sources of the program include other crates of the repository.
+    let mut paths = list_sources(&std::env::current_exe().ok()?).unwrap_or_default();
+    paths.retain(|path| path.starts_with(root) && !path.starts_with(&directory));
+    paths.push(directory.clone());
+    checkout.unmerged = list_unmerged_commits(&paths, checkout.time);
     checkout.clone_id = root.join(".git").metadata().ok()?.ino();
-    checkout.edit_time = find_last_edit(root, &directory);
+    checkout.edit_time = find_last_edit(root, &paths);
     Some(checkout)
 });
 
-fn ask(words: &[&str]) -> Option<String> {
+pub(super) fn ask(words: &[&str]) -> Option<String> {
     Some(String::from_utf8_lossy(&git(words)?).into_owned())
 }
 
@@ -87,56 +88,8 @@ fn read_commits() -> Option<Checkout> {
     Checkout::new(&commits.collect::<Vec<_>>(), &replaced)
 }
 
-/// Returns the commits of other branches whose changes the checkout lacks. A squashed branch is no ancestor either, but
-/// the checkout has at least half of its changed lines.
-fn list_unmerged_commits() -> Option<Vec<String>> {
-    let changed_lines = |range: String| {
-        let diff = ask(&[
-            "diff",
-            "-U0",
-            "--no-color",
-            "--no-ext-diff",
-            "--no-textconv",
-            &range,
-            "--",
-            ".",
-        ])?;
-        let lines = diff.lines().filter(|line| {
-            line.starts_with(['+', '-'])
-                && !(line.starts_with("+++ ") || line.starts_with("--- "))
-                && line.contains(char::is_alphanumeric)
-        });
-        Some(
-            lines
-                .map(|line| line.replace(char::is_whitespace, ""))
-                .collect::<HashSet<_>>(),
-        )
-    };
-    let is_unmerged = |tip: &str| {
-        let theirs = changed_lines(format!("HEAD...{tip}")).filter(|lines| !lines.is_empty())?;
-        let ours = changed_lines(format!("{tip}...HEAD"))?;
-        Some(theirs.intersection(&ours).count() * 2 < theirs.len())
-    };
-
-    let tips = ask(&[
-        "for-each-ref",
-        "--no-merged=HEAD",
-        "--sort=-committerdate",
-        "--format=%(objectname)",
-        MAX_BRANCHES,
-        "refs/heads",
-        "refs/remotes",
-    ])?;
-    let mut tips: Vec<_> = tips.lines().collect();
-    tips.dedup();
-    tips.retain(|tip| is_unmerged(tip) == Some(true));
-    tips.first()?;
-    let commits = ask(&[&["rev-list", MAX_ANCESTORS], &*tips, &["--not", "HEAD", "--"]].concat())?;
-    Some(commits.lines().map(Checkout::shorten).collect())
-}
-
-/// Returns the time of the last uncommitted change to the package, or to another source of the program.
-fn find_last_edit(root: &Path, package: &Path) -> Option<u64> {
+/// Returns the time of the last uncommitted change to one of the `sources`.
+fn find_last_edit(root: &Path, sources: &[PathBuf]) -> Option<u64> {
     // Nobody commits what a job of CI changes in its clone.
     if !has_uncommitted_changes() || non_empty_variable("CI").is_some() {
         return None;
@@ -149,11 +102,10 @@ fn find_last_edit(root: &Path, package: &Path) -> Option<u64> {
         "--no-renames",
         "-uno",
     ])?;
-    let sources = list_sources(&std::env::current_exe().ok()?).unwrap_or_default();
     let paths = names
         .split('\0')
         .filter_map(|line| Some(root.join(line.get("XY ".len()..)?)));
-    let edited = paths.filter(|path| path.starts_with(package) || sources.contains(path));
+    let edited = paths.filter(|path| sources.iter().any(|source| path.starts_with(source)));
     // The directory of a deleted file has the time of the deletion.
     let time_of = |path: &Path| {
         path.ancestors()

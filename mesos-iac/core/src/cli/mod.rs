@@ -47,6 +47,7 @@ mod store_access;
 mod store_source;
 mod surveys;
 mod table;
+mod unmerged;
 mod windows;
 
 pub use clap;

@@ -98,6 +98,8 @@ pub(super) fn find_checkout() -> Option<PathBuf> {
 pub(super) fn git(words: &[&str]) -> Option<Vec<u8>> {
     let output = Command::new("git")
         .args(words)
+        // A partial clone would ask its server for old files.
+        .env("GIT_NO_LAZY_FETCH", "1")
         .current_dir(find_checkout()?)
         .stdin(Stdio::null())
         .output();

@@ -3,6 +3,7 @@
 use super::disk;
 use super::error::StateError;
 use super::history::HistoryDirectory;
+use crate::model::Catalog;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -18,7 +19,7 @@ pub struct Checkout {
     /// The commit, followed by its newest ancestors.
     commits: Vec<String>,
     /// Time of the commit, in seconds since 1970.
-    time: u64,
+    pub(crate) time: u64,
     /// Time of the newest of `commits` that colleagues build on. A commit on top of a stale checkout does not make it
     /// current.
     shared_time: u64,
@@ -28,12 +29,14 @@ pub struct Checkout {
     replaced: Vec<String>,
     /// The author's times of the commits of `trees`. A rebase keeps them, also in a clone without `replaced`.
     author_times: Vec<u64>,
-    /// The commits of other branches whose changes this checkout is known to lack.
-    pub(crate) unmerged: Vec<String>,
+    /// The author's times of the commits on other branches whose changes this checkout lacks.
+    pub(crate) unmerged: Vec<u64>,
     /// Tells one clone from another.
     pub(crate) clone_id: u64,
     /// Time of the last uncommitted change.
     pub(crate) edit_time: Option<u64>,
+    /// Digest of the catalog that had those changes. The host fills it in.
+    edited_catalog: Option<String>,
 }
 
 /// A commit as Git lists it.
@@ -46,11 +49,11 @@ pub(crate) struct ListedCommit<'c> {
     pub(crate) is_shared: bool,
 }
 
-impl Checkout {
-    pub(crate) fn shorten(id: &str) -> String {
-        id.chars().take(ID_LENGTH).collect()
-    }
+fn shorten(id: &str) -> String {
+    id.chars().take(ID_LENGTH).collect()
+}
 
+impl Checkout {
     /// Takes the commits from the newest one.
     #[cfg(feature = "controller")]
     pub(crate) fn new(commits: &[ListedCommit<'_>], replaced: &[&str]) -> Option<Self> {
@@ -59,11 +62,11 @@ impl Checkout {
             .iter()
             .filter(|commit| commit.id == newest.id || !commit.is_shared);
         Some(Self {
-            commits: commits.iter().map(|commit| Self::shorten(commit.id)).collect(),
+            commits: commits.iter().map(|commit| shorten(commit.id)).collect(),
             time: newest.time,
             shared_time: commits.iter().find(|commit| commit.is_shared).unwrap_or(newest).time,
-            trees: own.clone().map(|commit| Self::shorten(commit.tree)).collect(),
-            replaced: replaced.iter().copied().map(Self::shorten).collect(),
+            trees: own.clone().map(|commit| shorten(commit.tree)).collect(),
+            replaced: replaced.iter().copied().map(shorten).collect(),
             author_times: own.map(|commit| commit.author_time).collect(),
             ..Self::default()
         })
@@ -82,7 +85,11 @@ impl Checkout {
                 .first()
                 .is_some_and(|time| self.author_times.contains(time));
         let time = if is_rewritten { self.time } else { self.shared_time };
-        let is_unmerged = !is_rewritten && other.commits.first().is_some_and(|id| self.unmerged.contains(id));
+        let is_unmerged = !is_rewritten
+            && other
+                .author_times
+                .first()
+                .is_some_and(|time| self.unmerged.contains(time));
         !self.contains(other) && (other.contains(self) || is_unmerged || time < other.time)
     }
 
@@ -91,15 +98,17 @@ impl Checkout {
         self.clone_id != other.clone_id && other.edit_time.is_some_and(|time| self.shared_time < time)
     }
 
-    /// Compares this checkout with that of the last run. `is_applied` tells whether both have the same catalog.
+    /// Compares this checkout with that of the last run.
     ///
     /// # Errors
     /// The checkout lacks the work of that run.
-    pub(crate) fn require_current(&self, state: &Path, is_applied: impl FnOnce() -> bool) -> Result<(), StateError> {
+    pub(crate) fn require_current(&self, state: &Path, catalog: &Catalog) -> Result<(), StateError> {
         let name = |checkout: &Self| checkout.commits.first().cloned().unwrap_or_default();
         let lacks = match Self::read(state)? {
             Some(last) if self.is_older_than(&last) => format!("commit {}", name(&last)),
-            Some(last) if self.lacks_edits_of(&last) && !is_applied() => "the uncommitted changes".to_owned(),
+            Some(last) if self.lacks_edits_of(&last) && last.edited_catalog != catalog.digest().ok() => {
+                "the uncommitted changes".to_owned()
+            }
             _ => return Ok(()),
         };
         Err(StateError::OlderCheckout { own: name(self), lacks })
@@ -113,14 +122,18 @@ impl Checkout {
         &self,
         state: &Path,
         undoes: bool,
-        is_applied: impl FnOnce() -> bool,
+        catalog: &Catalog,
     ) -> Result<Option<Self>, StateError> {
         let last = Self::read(state)?;
-        if last.as_ref() != Some(self) {
+        let own = Self {
+            edited_catalog: self.edit_time.and_then(|_| catalog.digest().ok()),
+            ..self.clone()
+        };
+        if last.as_ref() != Some(&own) {
             if !undoes {
-                self.require_current(state, is_applied)?;
+                self.require_current(state, catalog)?;
             }
-            Self::write(Some(self), state)?;
+            Self::write(Some(&own), state)?;
         }
         Ok(last)
     }
@@ -139,7 +152,7 @@ impl Checkout {
         Ok(stored.or_else(|| {
             let origin = HistoryDirectory::new(state, false).last_push()?;
             Some(Self {
-                commits: vec![Self::shorten(&origin.commit?.id)],
+                commits: vec![shorten(&origin.commit?.id)],
                 time: origin.time / 1000,
                 ..Self::default()
             })

@@ -129,7 +129,7 @@ impl StateError {
                  file is lost"
             }
             Self::OlderCheckout { .. } => {
-                "pull or merge that work and build again, or add `--undo` to take it back; `history` names its author"
+                "get that work into the main branch, pull, and build again; `history` names its author; `--undo` takes it back"
             }
             Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
             Self::Io { .. } => "check the disk of the host, and try again",
