@@ -96,14 +96,12 @@ fn root_stays_until_the_login_works(host: &Host<'_>) {
     let as_root = |roles| host.roles(roles).with_options(["--user", "root"]);
     as_root("ssh ops-in-missing-group").fails("missing");
     assert!(can_log_in(host, &["-l", "root"]));
-    for (line, cause) in [
-        ("AllowUsers root", "`AllowUsers`"),
-        ("AuthorizedKeysFile /root/.ssh/%u .ssh/root", "no key"),
-    ] {
+    for line in ["AllowUsers root", "AuthorizedKeysFile /root/.ssh/%u .ssh/root"] {
         host.sh(&format!(
             "ln -f /root/.ssh/authorized_keys /root/.ssh/root; echo '{line}' >/etc/ssh/sshd_config.d/own.conf"
         ));
-        as_root("ssh ops").fails(cause);
+        as_root("ssh ops").fails("a new login fails after the changes");
+        assert!(can_log_in(host, &["-l", "root"]), "{line}");
     }
     host.sh("rm /etc/ssh/sshd_config.d/own.conf");
     as_root("ssh ops").apply();
