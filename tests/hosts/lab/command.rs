@@ -60,6 +60,7 @@ impl Project {
             .env("CLUSTER", self.cluster)
             .env("FIVE", "lab-0-[0-4]")
             .env("no_proxy", "127.0.0.1")
+            .env("MESOS_IAC_AGENT", builds::agent())
             .env("MESOS_IAC_LAB_DIR", self.directory.path().join("labs"))
             .env("PROGRAM", builds::clusters())
             .env("IMAGE", &self.image)

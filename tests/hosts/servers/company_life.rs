@@ -80,6 +80,7 @@ fn start<'b>(web: &Host<'b>, home: &Bed) -> Company<'b> {
             .envs([("CLUSTER", "servers"), ("ROLES", "company"), ("DEBIAN", "13")])
             .envs(variables.iter().copied());
         let output = command
+            .env("MESOS_IAC_AGENT", builds::agent())
             .env("MESOS_IAC_LAB_DIR", home.path("labs"))
             .current_dir(home.path(""))
             .args(line.split(' '))
