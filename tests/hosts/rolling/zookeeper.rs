@@ -159,7 +159,8 @@ fn updates_lose_no_acknowledged_write(host: &Host<'_>) {
                 4,
             );
             let untouched = hosts.iter().filter(|host| before.contains(&start_time(host)));
-            assert_eq!((untouched.count(), serving()), (2, 3));
+            assert_eq!(untouched.count(), 2);
+            eventually("the reverted member serves", TIME_LIMIT, || serving() == 3);
             expect_writes();
         }
         roll_out();
