@@ -31,7 +31,7 @@ pub struct Checkout {
     author_times: Vec<u64>,
     /// The author's times of the commits on other branches whose changes this checkout lacks.
     pub(crate) unmerged: Vec<u64>,
-    /// Tells one clone from another.
+    /// Identifies the clone.
     pub(crate) clone_id: u64,
     /// Time of the last uncommitted change.
     pub(crate) edit_time: Option<u64>,

@@ -103,7 +103,7 @@ pub(super) struct Watch<'w> {
     restarts_before: Option<u32>,
     /// The workers before a reload of nginx, which shows its success only by new ones.
     old_workers: Option<Vec<u32>>,
-    /// How the service looked before its restart, until it looks like that again.
+    /// The signs of readiness from before the restart, until the service shows them again.
     awaited_readiness: Option<Readiness>,
     /// True if only a failure counts, because the unit need not keep running.
     may_end: bool,
