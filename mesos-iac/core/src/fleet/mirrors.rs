@@ -66,13 +66,17 @@ impl Mirrors {
     /// Returns whether `event` shows that a mirror server's socket unit has been handled, so that the server's clients
     /// may start. Clients do not wait for the server's whole run, because that run may itself wait for them.
     ///
-    /// With `--fail-fast`, returns `false` if the socket unit failed or was skipped. The clients then wait until the
-    /// server's run ends. At that point the failure stops the whole run, so the clients never start.
+    /// With `--fail-fast`, returns `false` if the socket unit failed, was skipped or was not reached. The clients then
+    /// wait until the server's run ends. At that point the failure stops the whole run, so the clients never start.
     pub(super) fn allows_clients_to_start(event: &Event, stop: &Stop) -> bool {
         let Event::ResourceFinished { id, outcome, .. } = event else {
             return false;
         };
-        id.key == SOCKET_UNIT && !(stop.is_fail_fast && matches!(outcome, Outcome::Failed(_) | Outcome::Skipped { .. }))
+        let is_undone = matches!(
+            outcome,
+            Outcome::Failed(_) | Outcome::Skipped { .. } | Outcome::NotReached
+        );
+        id.key == SOCKET_UNIT && !(stop.is_fail_fast && is_undone)
     }
 
     /// Returns the path of the package file with this digest, or `None` if the host's catalog does not contain the
