@@ -6,7 +6,6 @@ use std::process::Command;
 pub(super) fn cases_run_on_lab_hosts() {
     let directory = tempfile::tempdir().unwrap();
     let labs = directory.path().join("labs");
-    builds::agent();
 
     for (pattern, passes, expected) in [
         ("*-download", true, "package[jq]"),
@@ -19,6 +18,7 @@ pub(super) fn cases_run_on_lab_hosts() {
         test.env("INSTA_UPDATE", "always")
             .env("INSTA_WORKSPACE_ROOT", directory.path());
         let output = test
+            .env("MESOS_IAC_AGENT", builds::agent())
             .env("MESOS_IAC_LAB_DIR", &labs)
             .env("MESOS_IAC_TEST_LAB", pattern)
             .output()
