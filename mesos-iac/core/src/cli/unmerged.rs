@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::path::PathBuf;
 
 /// Number of branches that are examined, from the newest one.
-const MAX_BRANCHES: &str = "--count=20";
+const MAX_BRANCHES: usize = 20;
 
 /// Seconds after which a branch counts as abandoned. Comparing it would mean reading a long history.
 const MAX_BRANCH_AGE: u64 = 30 * 24 * 60 * 60;
@@ -18,16 +18,20 @@ pub(super) fn list_unmerged_commits(sources: &[PathBuf], head_time: u64) -> Vec<
         "for-each-ref",
         "--no-merged=HEAD",
         "--sort=-committerdate",
-        "--format=%(objectname) %(committerdate:unix)",
-        MAX_BRANCHES,
+        "--format=%(objectname) %(committerdate:unix) %(upstream:track)",
         "refs/heads",
         "refs/remotes",
     ]);
-    let is_recent = |time: &str| time.parse().is_ok_and(|time: u64| time + MAX_BRANCH_AGE > head_time);
     let mut tips: Vec<_> = branches
         .iter()
         .flat_map(|list| list.lines())
-        .filter_map(|line| line.split_once(' '))
+        // A branch that the remote has deleted is finished. Its last commits may never have been fetched.
+        .filter(|line| !line.ends_with("[gone]"))
+        .filter_map(|line| {
+            let mut words = line.split(' ');
+            let (tip, time) = (words.next()?, words.next()?.parse::<u64>().ok()?);
+            (time + MAX_BRANCH_AGE > head_time).then_some(tip)
+        })
         .collect();
     tips.dedup();
 
@@ -35,24 +39,40 @@ pub(super) fn list_unmerged_commits(sources: &[PathBuf], head_time: u64) -> Vec<
         let theirs = read_patches(&format!("HEAD..{tip}"), sources).filter(|log| !log.is_empty())?;
         Some(find_missing(&theirs, &read_patches(&format!("{tip}..HEAD"), sources)?))
     };
-    let recent = tips.into_iter().filter(|(_, time)| is_recent(time));
-    recent.filter_map(|(tip, _)| compare(tip)).flatten().collect()
+    let newest = tips.into_iter().take(MAX_BRANCHES);
+    newest.filter_map(compare).flatten().collect()
 }
 
 /// Returns the patches of a range from the oldest one. Each begins with a NUL and the author's time.
 fn read_patches(range: &str, sources: &[PathBuf]) -> Option<String> {
-    let options = "--literal-pathspecs log --reverse --format=%x00%at -p -U0 --no-color --no-ext-diff --no-textconv --no-show-signature";
+    let options = "--literal-pathspecs log --reverse --format=%x00%at -p -U1 --full-index --no-renames \
+                   --no-color --no-ext-diff --no-textconv --no-show-signature";
     let paths = sources.iter().filter_map(|path| path.to_str());
     ask(&options.split(' ').chain([range, "--"]).chain(paths).collect::<Vec<_>>())
 }
 
-/// Returns the added lines (`true`) and the removed ones, without their spaces.
+/// Returns the added lines (`true`) and the removed ones, without their spaces. Each comes with its file and the line
+/// above it, because a line such as `.disabled()` means something else in another place. The ID of a binary file is its
+/// only line.
 fn changed_lines(patches: &str) -> impl Iterator<Item = (bool, String)> {
-    patches.lines().filter_map(|line| {
-        let text = line.strip_prefix(['+', '-'])?;
-        let is_header = line.starts_with("+++ ") || line.starts_with("--- ");
-        (!is_header && text.contains(char::is_alphanumeric))
-            .then(|| (line.starts_with('+'), text.replace(char::is_whitespace, "")))
+    let (mut file, mut blob, mut above) = ("", "", None);
+    patches.lines().filter_map(move |line| {
+        let (sign, text) = line.split_at_checked(1)?;
+        match (sign, &mut above) {
+            ("d", _) if line.starts_with("diff ") => (file, above) = (line, None),
+            ("i", _) => blob = line.rsplit("..").next()?,
+            ("B", _) => return Some((true, format!("{file}{blob}"))),
+            ("@", _) => above = Some(["", ""]),
+            (" ", Some(above)) => *above = [text, text],
+            ("+" | "-", Some(above)) => {
+                let is_added = sign == "+";
+                let above = std::mem::replace(&mut above[usize::from(is_added)], text);
+                let place = format!("{file}{above}\0{text}").replace(char::is_whitespace, "");
+                return text.contains(char::is_alphanumeric).then_some((is_added, place));
+            }
+            _ => {}
+        }
+        None
     })
 }
 
@@ -87,16 +107,25 @@ mod tests {
         let log = |commits: &str| {
             let patches = (1..).zip(commits.split('|'));
             patches.fold(String::new(), |log, (time, patch)| {
-                format!("{log}\0{time}\n\n+++ b/users\n{}\n", patch.replace(' ', "\n"))
+                format!(
+                    "{log}\0{time}\n\ndiff --git a/users b/users\n+++ b/users\n@@\n{}\n",
+                    patch.replace(' ', "\n").replace('=', " ")
+                )
             })
         };
         for (theirs, ours, missing) in [
             ("-bob", "+kim", &[1][..]),
             ("-bob", "-bob +kim", &[]),
             ("-bob +anna", "-bob +bob,kim", &[1]),
+            ("=active -bob =leavers +bob", "+kim", &[1]),
+            ("=bob +.disabled()", "=eve +.disabled()", &[1]),
+            ("=bob +.disabled()", "=bob +.disabled() =eve +.disabled()", &[]),
+            ("index..1 Binary", "index..2 Binary", &[1]),
+            ("index..1 Binary", "index..1 Binary", &[]),
             ("+key1", "+key1|-key1 +key2", &[]),
             ("+draft|-draft +final", "+final", &[]),
-            ("+one +two|+three", "+one +two", &[2]),
+            ("+one +two|=two +three", "+one +two", &[2]),
+            ("+one +two|=two +three", "+one +two +three", &[]),
             ("+one +}|+two", "+}", &[1, 2]),
         ] {
             assert_eq!(

@@ -85,11 +85,7 @@ impl Checkout {
                 .first()
                 .is_some_and(|time| self.author_times.contains(time));
         let time = if is_rewritten { self.time } else { self.shared_time };
-        let is_unmerged = !is_rewritten
-            && other
-                .author_times
-                .first()
-                .is_some_and(|time| self.unmerged.contains(time));
+        let is_unmerged = !is_rewritten && other.author_times.iter().any(|time| self.unmerged.contains(time));
         !self.contains(other) && (other.contains(self) || is_unmerged || time < other.time)
     }
 

@@ -129,7 +129,8 @@ impl StateError {
                  file is lost"
             }
             Self::OlderCheckout { .. } => {
-                "get that work into the main branch, pull, and build again; `history` names its author; `--undo` takes it back"
+                "get that work into the main branch, delete its branch, run `git pull --prune`, and build again; \
+                 `history` names its author; `--undo` takes it back"
             }
             Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
             Self::Io { .. } => "check the disk of the host, and try again",
