@@ -112,7 +112,7 @@ fn declare_extra(cx: &mut Cx<'_>, change: &str, version: u64) {
             let client = cx.add(file("/etc/deploy.password").content(password).mode(0o600));
             declare_cron(cx, client, version);
         }
-        "slow-script" | "slow-server" => declare_slow_service(cx, change, version),
+        "slow-script" | "slow-server" | "slow-part" => declare_slow_service(cx, change, version),
         "reboot" => drop(cx.add(reboot().if_exists("/run/reboot-due"))),
         "database" | "unused-database" => {
             let password = Secret::from_env("NEW_PASSWORD");
@@ -161,16 +161,34 @@ fn declare_cron(cx: &mut Cx<'_>, client: Handle<File>, version: u64) {
 
 /// Declares a service that needs two seconds to find out that only an even version works.
 fn declare_slow_service(cx: &mut Cx<'_>, name: &str, version: u64) {
+    let port = if name == "slow-part" { 8091 } else { 8090 };
     let text = match name {
         "slow-script" => format!("#!/bin/sh\nsleep 2\n[ $(({version} % 2)) = 0 ] && exec sleep infinity\n"),
         _ => format!(
             "#!/usr/bin/perl\nuse IO::Socket::INET;\nsleep 2;\ndie if {version} % 2;\n\
-             my $server = IO::Socket::INET->new(LocalAddr => '127.0.0.1:8090', Listen => 9, ReuseAddr => 1);\nsleep;\n"
+             my $server = IO::Socket::INET->new(LocalAddr => '127.0.0.1:{port}', Listen => 9, ReuseAddr => 1);\nsleep;\n"
         ),
     };
     let path = format!("/opt/{name}");
     let program = cx.add(file(&path).content(text).mode(0o755));
-    let unit = cx.add(unit_file(format!("{name}.service")).exec_start([path]));
+    let mut unit = unit_file(format!("{name}.service"));
+    if name == "slow-part" {
+        // The service has no process of its own, and the second of its parts is the slow one.
+        for (part, command) in [
+            ("part-1.service", &["/bin/sleep", "infinity"][..]),
+            ("part-2.service", &[&path]),
+        ] {
+            let file = unit_file(part).exec_start(command.iter().copied());
+            cx.add(file.unit("PartOf", "slow-part.service"));
+        }
+        unit = unit
+            .unit("Wants", "part-1.service part-2.service")
+            .exec_start(["/bin/true"]);
+        unit = unit.service("Type", "oneshot").service("RemainAfterExit", "yes");
+    } else {
+        unit = unit.exec_start([path]);
+    }
+    let unit = cx.add(unit);
     cx.add(service(name).running().restart_on((program, unit)));
 }
 

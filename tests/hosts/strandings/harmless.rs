@@ -125,6 +125,23 @@ pub(super) fn unmerged_work_needs_undo(bed: &Bed) {
         "cd ben; git merge -q --squash origin/review; commit 0600 squashed; git push -q",
     );
     apply("ben/cluster", 7);
+
+    // The branch replaces a binary file, and its last commit changes no source.
+    run_git(
+        bed,
+        "cd anna; git checkout -q main; git pull -q; git checkout -qb key; printf 'a\\0b' >cluster/key.gpg; commit 0700 key
+        commit 0710 readme; git push -qu origin key; cd ../ben; git fetch -q; commit 0800 other; git push -q",
+    );
+    apply("anna/cluster", 8);
+    assert_checkout_is_refused(&server, "ben/cluster");
+
+    // The reviewer merges another key, and deletes the branch. Anna still has her own copy of it.
+    run_git(
+        bed,
+        "cd ben; printf 'c\\0d' >cluster/key.gpg; commit 0900 reviewed; git push -q origin main :key
+        cd ../anna; git checkout -q main; git pull -q --prune",
+    );
+    apply("anna/cluster", 9);
 }
 
 pub(super) fn older_checkout_needs_undo(bed: &Bed) {
@@ -252,6 +269,7 @@ pub(super) fn late_failure_of_a_restart_is_restored(bed: &Bed) {
     for (name, is_ready) in [
         ("slow-script", "pgrep -fx 'sleep infinity'"),
         ("slow-server", "bash -c '</dev/tcp/127.0.0.1/8090'"),
+        ("slow-part", "bash -c '</dev/tcp/127.0.0.1/8091'"),
     ] {
         server.changed(name, 0).run(&["apply"], 0);
         server.wait_until(is_ready);

@@ -51,7 +51,8 @@ pub struct Service {
     /// The default is half a second, and longer for a service that had failed before its start. The watch lasts
     /// up to five seconds longer while the main process is busy. After a start, the default watch ends sooner if the
     /// service is idle: its only process sleeps, listens on a TCP port and has no other socket. Set a longer time for a
-    /// program that takes longer to fail.
+    /// program that takes longer to fail. After a restart, the time begins when the service listens again, or after 30
+    /// seconds. `Duration::ZERO` turns the whole watch off.
     // Earlier releases lack this field. Omit it when it is unset, so that the catalog and its digest stay the same.
     #[param(method = watch_for(time))]
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -284,7 +284,8 @@ impl<'w> Watch<'w> {
             if Instant::now() >= start_deadline {
                 self.awaited_readiness = None;
             }
-            if self.is_starting(&sample) {
+            let is_starting = self.is_starting(&sample);
+            if is_starting {
                 deadline = Instant::now() + remaining + MAX_EXTRA_TIME;
             }
             // A restart by hand resets the count.
@@ -334,7 +335,7 @@ impl<'w> Watch<'w> {
                 Phase::Stopping if is_late && self.may_end => return Ok(()),
                 Phase::Ended => return Err(self.error("ended")),
                 Phase::Stopping | Phase::AwaitsRestart if is_late => return Err(self.error("ended")),
-                Phase::Active if is_late || remaining.is_zero() => return Ok(()),
+                Phase::Active if is_late || remaining.is_zero() && !is_starting => return Ok(()),
                 Phase::Loading if is_late => return Ok(()),
                 _ => remaining = trace::measure(Activity::Watch, || self.pause(&sample, remaining)),
             }
