@@ -37,8 +37,9 @@ package = { curve25519-dalek.opt-level = 3, miniz_oxide.opt-level = 3, sha2.opt-
 "#;
 
 /// Flags for a static executable. A fixed address saves the table of relocations, and its work at each start. Code
-/// that only the controller uses would cause warnings.
-const RUST_FLAGS: &str = "-Ctarget-feature=+crt-static\x1f-Crelocation-model=static\x1f--cap-lints=allow";
+/// that only the controller uses would cause warnings. `--cap-lints=allow` would also hide a warning that Cargo
+/// needs, about the crate types that a static build lacks.
+const RUST_FLAGS: &str = "-Ctarget-feature=+crt-static\x1f-Crelocation-model=static\x1f--cap-lints=warn\x1f-Awarnings";
 
 #[derive(Debug, clap::Args)]
 pub(in crate::cli) struct BuildAgentArguments {
