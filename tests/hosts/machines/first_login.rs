@@ -9,6 +9,7 @@ use crate::support::write_program;
 /// program before the program can read the exit status of `ssh`.
 const SSH_WRAPPER_THAT_KILLS_CALLER: &str = r#"#!/bin/sh
 /usr/bin/ssh "$@"; status=$?
+case " $* " in *' -G '*) exit $status ;; esac
 echo >>connections
 [ "$(wc -l <connections)" != "$KILL_AFTER" ] || kill -s KILL $PPID
 exit $status

@@ -79,6 +79,7 @@ impl Project {
             .env_clear()
             .envs(std::env::vars().filter(|(name, _)| name.starts_with("MESOS_IAC_")))
             .env("CLUSTER", "machines")
+            .env("MESOS_IAC_AGENT", crate::builds::agent())
             .env("PATH", path)
             .env("HOME", self.directory.path())
             .env("TESTS", repository().join("tests/hosts/machines"))
