@@ -40,7 +40,8 @@ pub(super) const STORIES: &[Story] = &[
             Run("apply", 4, "part@1.service failed right after its start"),
             Run("apply", 4, "part@1.service failed right after its start"),
             Define(|cx| pool(cx, "exec sleep infinity")),
-            Apply,
+            // The failed runs have restored the file.
+            Step::Unchanged,
             Sh("systemctl kill --signal=KILL part@2; until systemctl is-failed part@2; do sleep 0.1; done"),
             Run("plan", 0, "part@2.service failed: yes → no"),
             Apply,

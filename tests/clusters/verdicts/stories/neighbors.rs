@@ -82,8 +82,8 @@ pub(super) const STORIES: &[Story] = &[
             Sh("echo 'DenyUsers f?y' >/etc/ssh/sshd_config.d/deny.conf"),
             Run("plan", 0, "`DenyUsers` of sshd excludes fay"),
             define![file("/etc/ssh/sshd_config.d/deny.conf").content("MaxSessions many\n")],
-            Run("apply", 0, "sshd cannot start again"),
-            Sh("rm /etc/ssh/sshd_config.d/deny.conf"),
+            Run("apply", 4, "sshd rejects its files"),
+            Sh("grep DenyUsers /etc/ssh/sshd_config.d/deny.conf && rm /etc/ssh/sshd_config.d/deny.conf"),
         ],
     ),
     (
