@@ -45,19 +45,22 @@ pub(super) fn build_agent() {
         .output()
         .unwrap();
     assert!(installed.status.success(), "cannot install the tools for arm64");
-    // Build the agent without optimization to save time.
-    let built = Command::new(builds::clusters())
-        .args(["build-agent", "--arch", "aarch64"])
-        .current_dir(repository())
-        .env("CLUSTER", "ordinary")
-        .env("XDG_CACHE_HOME", cache())
-        .env("RUSTC", String::from_utf8(installed.stdout).unwrap())
-        .env("CARGO_PROFILE_AGENT_OPT_LEVEL", "0")
-        .env("CARGO_PROFILE_AGENT_LTO", "off")
-        .env("CARGO_PROFILE_AGENT_CODEGEN_UNITS", "16")
-        .output()
-        .unwrap();
-    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    let cross_compiler = String::from_utf8(installed.stdout).unwrap();
+    for (architecture, compiler) in [("x86_64", "rustc"), ("aarch64", &cross_compiler)] {
+        // Build the agent without optimization to save time.
+        let built = Command::new(builds::clusters())
+            .args(["build-agent", "--arch", architecture])
+            .current_dir(repository())
+            .env("CLUSTER", "ordinary")
+            .env("XDG_CACHE_HOME", cache())
+            .env("RUSTC", compiler)
+            .env("CARGO_PROFILE_AGENT_OPT_LEVEL", "0")
+            .env("CARGO_PROFILE_AGENT_LTO", "off")
+            .env("CARGO_PROFILE_AGENT_CODEGEN_UNITS", "16")
+            .output()
+            .unwrap();
+        assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    }
 }
 
 pub(super) fn agent_applies_a_definition_under_qemu(bed: &Bed) {
@@ -81,7 +84,7 @@ pub(super) fn agent_applies_a_definition_under_qemu(bed: &Bed) {
         .run(&["plan"], 4)
         .assert_output_contains("no mesos-iac agent for aarch64")
         .assert_output_contains("`build-agent --arch aarch64`");
-    let program = native_only.with_env_var("XDG_CACHE_HOME", &cache());
+    let program = native_only.without_agent().with_env_var("XDG_CACHE_HOME", &cache());
     program
         .run(&["plan", "--detailed-exitcode"], 2)
         .assert_output_contains("agent_uploaded");
