@@ -1,6 +1,6 @@
 //! Tests changes of agents that Mesos refuses, and changes that must not kill tasks.
 
-use super::cluster::{AGENTS, Cluster, HIDE_CGROUP_V1, MASTERS, login, strings, turns};
+use super::cluster::{AGENTS, Cluster, HIDE_CGROUP_V1, MASTERS, login, strings};
 use crate::bed::{Bed, eventually};
 use serde_json::json;
 use std::time::Duration;
@@ -28,11 +28,11 @@ pub(super) fn refused_agent_stops_the_update(bed: &Bed) {
     cluster.setup.allowed_lints = strings(&["domain-mismatch"]);
     cluster.run(&["apply"], 4).assert_output_contains("not accepted");
     tasks.assert_running_on(&["a2"]);
-    assert!(!cluster.is_active("a1"));
+    // The revert has removed the domain. The agent has not stored it, so it keeps its ID.
+    assert!(cluster.is_active("a1"));
 
-    // The agent has not stored the domain, so it keeps its ID without it.
     let cluster = Cluster::define(bed);
-    assert_eq!(turns(&cluster.apply(), "mesos-agent"), ["a1"]);
+    cluster.run(&["apply", "--detailed-exitcode"], 0);
     tasks.assert_running_on(&["a2"]);
     cluster.start_tasks();
 }
