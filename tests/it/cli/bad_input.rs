@@ -245,6 +245,31 @@ fn non_ssh_server_is_reported_as_unreachable() {
 }
 
 #[test]
+fn ssh_config_is_not_ignored_without_ssh() {
+    let lab = Lab::new("stacki_mesos");
+    let inputs = "[host.backend-0-0]\nconnect = \"127.0.0.1\"\nport = 1\n";
+    std::fs::write(lab.path("inputs.toml"), inputs).unwrap();
+    let trust = |options: &[&str]| {
+        let arguments = [&["trust", "backend-0-0", "--inputs", "inputs.toml"], options].concat();
+        lab.run_with(&arguments, |command| {
+            command.env("PATH", "/missing");
+        })
+    };
+    trust(&[]).expect(5);
+
+    std::fs::create_dir(lab.path(".ssh")).unwrap();
+    for (file, options) in [("other", &["--ssh-config", "other"][..]), (".ssh/config", &[])] {
+        std::fs::write(lab.path(file), "HostName 127.0.0.2\n").unwrap();
+        let ran = trust(options).expect(1);
+        assert!(
+            ran.stderr.contains("must be installed to read") && ran.stderr.contains(file),
+            "{ran}"
+        );
+    }
+    trust(&["--ssh-config", "none"]).expect(5);
+}
+
+#[test]
 fn invalid_ssh_config_is_an_error_as_for_ssh() {
     let lab = Lab::new("stacki_mesos");
     // The listener never answers, so the connection times out.

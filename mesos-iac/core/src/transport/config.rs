@@ -189,7 +189,15 @@ impl SshConfig {
                             .unwrap_or_default(),
                     ));
                 }
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Settings::default(),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    // Without the user's settings, the built-in client could connect to another machine.
+                    let usual = self.home.as_ref().map(|home| home.join(".ssh/config"));
+                    if let Some(own) = self.name.clone().or(usual).filter(|file| file.is_file()) {
+                        let why = format!("the OpenSSH client must be installed to read {}", own.display());
+                        return Err(failed(&why));
+                    }
+                    Settings::default()
+                }
                 Err(error) => return Err(failed(&error.to_string())),
             },
         )
