@@ -2,7 +2,7 @@
 
 use super::event::Event;
 use super::executor::{Change, Run};
-use crate::model::{Effect, OwnedResource, Ownership, PathKind};
+use crate::model::{Diff, Effect, OwnedResource, Ownership, PathKind};
 use crate::words::{AbsPath, ResourceId};
 
 /// Properties whose change leaves the content alone.
@@ -16,14 +16,12 @@ impl Run<'_, '_> {
         let effects = behavior.effects();
         // A file that is declared absent, such as a leaked key, must leave no copy.
         let deletes_path = effects.removes && effects.writes.iter().any(|effect| matches!(effect, Effect::Path(_)));
+        // If a change is only unfinished, its first attempt has made the copies, and the files are now its own.
+        let keeps_content = |property: &str| ATTRIBUTES.contains(&property) || property == Diff::UNFINISHED;
         if self.originals.is_none()
             || deletes_path
             || self.store.ledger().owned.get(&entry.id).is_some_and(has_written)
-            || change
-                .diff
-                .changes
-                .iter()
-                .all(|change| ATTRIBUTES.contains(&change.property.as_str()))
+            || change.diff.changes.iter().all(|change| keeps_content(&change.property))
         {
             return;
         }
