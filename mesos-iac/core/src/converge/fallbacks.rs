@@ -175,15 +175,15 @@ impl Run<'_, '_> {
         }
         self.has_changes = true;
         let rollback = undo(&steps, self.system, UndoOptions::default());
-        for (id, action) in rollback.refreshed {
-            let refresh = RecordedChange::new(action.into(), id);
-            self.store.add_to_history(LogEntry::Change(refresh));
-        }
 
         let result = match rollback.failed.is_empty() {
             true => self.record_fallback(entry, entries),
             false => Err(rollback.failed.join("\n")),
         };
+        for (id, action) in rollback.refreshed {
+            let refresh = RecordedChange::new(action.into(), id);
+            self.store.add_to_history(LogEntry::Change(refresh));
+        }
         match result {
             Ok(()) if !self.fallbacks.pruned.is_empty() => {
                 let pruned = join_list(&self.fallbacks.pruned);
