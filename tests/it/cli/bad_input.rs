@@ -256,8 +256,10 @@ fn ssh_config_is_not_ignored_without_ssh() {
         })
     };
     trust(&[]).expect(5);
-
     std::fs::create_dir(lab.path(".ssh")).unwrap();
+    std::fs::write(lab.path(".ssh/config"), "").unwrap();
+    trust(&[]).expect(5);
+
     for (file, options) in [("other", &["--ssh-config", "other"][..]), (".ssh/config", &[])] {
         std::fs::write(lab.path(file), "HostName 127.0.0.2\n").unwrap();
         let ran = trust(options).expect(1);

@@ -5,6 +5,7 @@ use super::route::Route;
 use super::target::{LoginKeys, Method, SshOptions, Target};
 use std::collections::HashMap;
 use std::io::{self, Write as _};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -192,7 +193,9 @@ impl SshConfig {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
                     // Without the user's settings, the built-in client could connect to another machine.
                     let usual = self.home.as_ref().map(|home| home.join(".ssh/config"));
-                    if let Some(own) = self.name.clone().or(usual).filter(|file| file.is_file()) {
+                    let has_text = |file: std::fs::Metadata| file.len() > 0 || file.file_type().is_fifo();
+                    let own = self.name.clone().or(usual);
+                    if let Some(own) = own.filter(|file| file.metadata().is_ok_and(has_text)) {
                         let why = format!("the OpenSSH client must be installed to read {}", own.display());
                         return Err(failed(&why));
                     }
