@@ -81,8 +81,17 @@ fn try_compile(roles: &[&Part]) -> Option<Compiled> {
     cluster(hosts).compile().ok()
 }
 
+/// Returns the declared resource, without the package lists that `.latest()` brings.
+fn resource_of(compiled: &Compiled) -> &dyn Resource {
+    let mut entries = compiled.hosts[0].catalog.entries.iter();
+    &*entries
+        .find(|entry| entry.id.kind.as_str() != "core.package-lists")
+        .unwrap()
+        .resource
+}
+
 fn properties(compiled: &Compiled) -> Value {
-    serde_json::to_value(&compiled.hosts[0].catalog.entries[0].resource).unwrap()
+    serde_json::to_value(resource_of(compiled)).unwrap()
 }
 
 /// Returns whether `merged` has each property that `declared` sets.
@@ -106,8 +115,10 @@ fn keeps(merged: &Value, declared: &Value) -> bool {
 }
 
 fn host_matches(fake: &FakeHost, compiled: &Compiled) -> bool {
-    let resource = &compiled.hosts[0].catalog.entries[0].resource;
-    matches!(resource.behavior().check(fake.system()), Ok(Check::NoChange))
+    matches!(
+        resource_of(compiled).behavior().check(fake.system()),
+        Ok(Check::NoChange)
+    )
 }
 
 /// Checks one pair of declarations. `earlier` selects a declaration that gives the host its initial state. Returns
