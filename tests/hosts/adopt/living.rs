@@ -87,6 +87,11 @@ fn assert_choices(project: &Project<'_>) {
         ["allowed: /etc/systemd/system/api.service"].into(),
         "{findings}"
     );
+    let program: String = project.read("src/main.rs").split_whitespace().collect();
+    assert!(
+        program.contains("SECRET_READABLE,\"file[/etc/systemd/system/api.service]\""),
+        "{program}"
+    );
 }
 
 fn assert_edits_take_effect(project: &Project<'_>, hosts: &[Host<'_>]) {

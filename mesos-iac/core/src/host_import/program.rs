@@ -156,7 +156,15 @@ pub(crate) fn write_project(
         .iter()
         .filter(|finding| finding.lint.level == Level::Error || finding.lint.name == lint::MISSING_DIRECTORY.name);
     let mut allowed = BTreeSet::new();
-    allowed.extend(errors.map(|finding| finding.lint.name));
+    allowed.extend(errors.map(|finding| {
+        // The same mistake in a later declaration must still be an error.
+        let resource = finding
+            .problem
+            .resource
+            .as_ref()
+            .filter(|_| finding.lint.level == Level::Error);
+        (finding.lint.name, resource.map(ToString::to_string))
+    }));
     let (roles, left_over) = (find_roles(hosts, &drafts), group_left_over(hosts, &drafts));
     let mut code: Vec<(String, String)> = roles
         .iter()
@@ -319,7 +327,8 @@ struct Program<'p> {
     hosts: &'p [SurveyedHost],
     roles: &'p [DraftedRole<'p>],
     attributes: &'p BTreeMap<String, Attribute>,
-    allowed: BTreeSet<&'static str>,
+    /// The lints to disable, each for one resource or for all.
+    allowed: BTreeSet<(&'static str, Option<String>)>,
 }
 
 impl Program<'_> {
@@ -369,12 +378,13 @@ impl Program<'_> {
                 .take(1)
                 .fold(cluster, |cluster, host| append_value(cluster, name, attribute, host));
         }
-        for name in &self.allowed {
+        for (name, resource) in &self.allowed {
             let lint = format!("&mesos_iac::lint::{}", name.replace('-', "_").to_uppercase());
-            cluster = cluster.append_call(
-                "allow",
-                &[lint, format!("{:?}", "the imported hosts are set up this way")],
-            );
+            let reason = format!("{:?}", "the imported hosts are set up this way");
+            cluster = match resource {
+                Some(id) => cluster.append_call("allow_for", &[lint, format!("{id:?}"), reason]),
+                None => cluster.append_call("allow", &[lint, reason]),
+            };
         }
         let mut head = String::from(if self.roles.is_empty() { "\n" } else { "\nmod roles;\n" });
         head += if has_settings {

@@ -124,9 +124,9 @@ impl Findings {
 /// The `.allow(…)` calls of a definition, and a record of which ones suppressed a finding.
 struct Allowances<'c> {
     all: Vec<(Option<&'c HostName>, &'c Allowance)>,
-    /// For each lint and host, the index in `all` of the first `.allow(…)` call that matches. The host is `None` for
-    /// cluster-wide allowances.
-    first: HashMap<(*const Lint, Option<&'c HostName>), usize>,
+    /// For each lint, host and resource, the index in `all` of the first `.allow(…)` call that matches. `None` stands
+    /// for all hosts, or all resources.
+    first: HashMap<(*const Lint, Option<&'c HostName>, Option<&'c str>), usize>,
     used: BTreeSet<usize>,
 }
 
@@ -140,7 +140,9 @@ impl<'c> Allowances<'c> {
         let all: Vec<_> = everywhere.chain(on_hosts).collect();
         let mut first = HashMap::new();
         for (index, (on, allowance)) in all.iter().enumerate() {
-            first.entry((ptr::from_ref(allowance.lint), *on)).or_insert(index);
+            first
+                .entry((ptr::from_ref(allowance.lint), *on, allowance.resource.as_deref()))
+                .or_insert(index);
         }
         Self {
             all,
@@ -152,8 +154,12 @@ impl<'c> Allowances<'c> {
     fn apply(mut self, all: Vec<Finding>) -> Findings {
         let mut findings = Findings::default();
         for finding in all {
-            let on = |host| self.first.get(&(ptr::from_ref(finding.lint), host)).copied();
-            match on(None).or_else(|| on(finding.problem.host.as_ref())) {
+            let on = |host, resource| self.first.get(&(ptr::from_ref(finding.lint), host, resource)).copied();
+            let resource = finding.problem.resource.as_ref().map(ToString::to_string);
+            match on(None, None)
+                .or_else(|| on(finding.problem.host.as_ref(), None))
+                .or_else(|| on(None, resource.as_deref()))
+            {
                 Some(index) => {
                     self.used.insert(index);
                     let by = self.all[index].1.clone();
@@ -174,9 +180,11 @@ impl<'c> Allowances<'c> {
         let is_used = |allowance: &Allowance| used.contains(&key(allowance));
         let mut findings = Vec::<Finding>::new();
         for (_, allowance) in self.all.iter().filter(|(_, allowance)| !is_used(allowance)) {
+            let place = allowance.resource.as_ref().map(|id| format!(" in {id}"));
             let message = format!(
-                "this `.allow(…)` is unnecessary: lint `{}` finds nothing",
-                allowance.lint.name
+                "this `.allow(…)` is unnecessary: lint `{}` finds nothing{}",
+                allowance.lint.name,
+                place.unwrap_or_default()
             );
             let finding = UNUSED_ALLOWANCE
                 .finding(message)

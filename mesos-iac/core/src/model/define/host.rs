@@ -353,7 +353,12 @@ impl Host {
     #[track_caller]
     pub fn allow(mut self, lint: &'static Lint, reason: impl Into<String>) -> Self {
         let (reason, at) = (reason.into(), Location::caller());
-        self.allowed.push(Allowance { lint, reason, at });
+        self.allowed.push(Allowance {
+            lint,
+            reason,
+            at,
+            resource: None,
+        });
         self
     }
 
@@ -751,7 +756,12 @@ impl Hosts {
         let (reason, at) = (reason.into(), Location::caller());
         for host in &mut self.hosts {
             let (reason, at) = (reason.clone(), at.clone());
-            host.allowed.push(Allowance { lint, reason, at });
+            host.allowed.push(Allowance {
+                lint,
+                reason,
+                at,
+                resource: None,
+            });
         }
         self
     }

@@ -115,4 +115,6 @@ pub struct Allowance {
     pub reason: String,
     /// The location of the `.allow(…)` call.
     pub at: Location,
+    /// ID of the only resource for which the lint is disabled.
+    pub(crate) resource: Option<String>,
 }
