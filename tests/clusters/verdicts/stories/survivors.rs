@@ -61,5 +61,9 @@ pub(super) const STORIES: &[Story] = &[
         define![container("db").podman().image("localhost/db:2").command(["/bin/sleep", "600"]).network("none").stopped()],
         Apply,
         Sh("grep rows $(podman inspect -f '{{(index .Mounts 0).Source}}' db)/table"),
+        define![container("db").podman().image("localhost/db:1").command(["/bin/sleep", "600"]).network("none").stopped()
+            .host_config("Mounts", r#"[{"Type": "volume", "Target": "/data"}]"#)],
+        Apply,
+        Sh("grep rows $(podman inspect -f '{{(index .Mounts 0).Source}}' db)/table"),
     ]),
 ];

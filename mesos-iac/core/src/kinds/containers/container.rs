@@ -507,6 +507,16 @@ impl Container {
         let recorded = Settings::from_container_label(old).unwrap_or_default();
         let mut known: Vec<String> = recorded.volume_sources().map(str::to_owned).collect();
         let mut targets: Vec<String> = self.settings.mount_targets().map(str::to_owned).collect();
+        // `.host_config(…)` may declare mounts too.
+        for mount in json_items(&self.settings.creation_request(&[])["HostConfig"]["Mounts"]) {
+            let is_anonymous = mount["Type"] == "volume" && json_text(&mount["Source"]).is_empty();
+            targets.extend((!is_anonymous).then(|| json_text(&mount["Target"]).to_owned()));
+        }
+        known.extend(
+            json_items(&old["HostConfig"]["Mounts"])
+                .iter()
+                .map(|mount| json_text(&mount["Source"]).to_owned()),
+        );
         for (settings, field, found) in [
             (&recorded, "Name", &mut known),
             (&self.settings, "Destination", &mut targets),
@@ -539,6 +549,14 @@ impl Container {
         let mut body = self.settings.creation_request(&environment);
         let binds = &mut body["HostConfig"]["Binds"];
         *binds = [json_items(binds), inherited].concat().into();
+        // Docker rejects two mounts at one path.
+        if let Some(mounts) = body["HostConfig"].get_mut("Mounts").and_then(Value::as_array_mut) {
+            mounts.retain(|mount| {
+                !inherited
+                    .iter()
+                    .any(|bind| json_text(bind).split(':').nth(1) == mount["Target"].as_str())
+            });
+        }
         self.engine.post(system, &target, Some(&body))?;
         self.require_memory_limit_or_remove(system)?;
         // The creation request names only the first network, because Docker before version 25 accepts only one in that
