@@ -13,30 +13,30 @@ use std::path::Path;
 pub(super) const ATTRIBUTES: [&str; 3] = ["mode", "owner", "group"];
 
 /// The copies of a host, with the digests that decide about new ones.
-pub(super) struct Keeper {
-    originals: Originals,
+pub(super) struct OriginalsIndex {
+    copies: Originals,
     /// Read at the first change of a file.
     written: Option<WrittenFiles>,
     /// Files to which this run has only added lines, although they have content without a copy.
-    unkept: HashSet<AbsPath>,
+    uncopied: HashSet<AbsPath>,
 }
 
-impl Keeper {
+impl OriginalsIndex {
     pub(super) fn of(state: &Path) -> Self {
         Self {
-            originals: Originals::of(state),
+            copies: Originals::of(state),
             written: None,
-            unkept: HashSet::new(),
+            uncopied: HashSet::new(),
         }
     }
 
     fn written(&mut self) -> &mut WrittenFiles {
-        self.written.get_or_insert_with(|| self.originals.read_written())
+        self.written.get_or_insert_with(|| self.copies.read_written())
     }
 
     /// Returns whether a file with this digest needs no copy, or `None` if no run has recorded the file.
     fn is_safe(&mut self, path: &AbsPath, digest: &Sha256Digest) -> Option<bool> {
-        let has_copy = self.originals.contains(path);
+        let has_copy = self.copies.contains(path);
         let versions = self.written().0.get(path)?;
         let is_kept = versions.kept.as_ref() == Some(digest);
         Some(versions.is_declared(digest) || is_kept && (has_copy || versions.declared[0].is_some()))
@@ -44,15 +44,15 @@ impl Keeper {
 
     fn copy(&mut self, path: &AbsPath, digest: Sha256Digest, system: &dyn System) -> Result<String, String> {
         let name = if let Some(file) = system.open_file(path).map_err(|error| error.to_string())? {
-            self.originals.add_file(path, file)?
+            self.copies.add_file(path, file)?
         } else {
             let content = system.read(path).map_err(|error| error.to_string())?;
-            self.originals
+            self.copies
                 .add(path, &mut content.unwrap_or_default().as_slice(), None)?
         };
 
         self.written().0.entry(path.clone()).or_default().kept = Some(digest);
-        self.unkept.remove(path);
+        self.uncopied.remove(path);
         Ok(name)
     }
 }
@@ -61,9 +61,9 @@ impl Run<'_, '_> {
     /// Copies the files that a declared change may replace, edit or delete. After an error, the change must not begin.
     pub(super) fn keep_originals(&mut self, entry: &Entry, diff: &Diff) -> Result<(), String> {
         if self
-            .keeper
+            .originals
             .as_mut()
-            .is_some_and(|keeper| keeper.written().find_replaced(entry, diff).is_some())
+            .is_some_and(|originals| originals.written().find_replaced(entry, diff).is_some())
         {
             return Ok(());
         }
@@ -78,7 +78,14 @@ impl Run<'_, '_> {
             let ledger = run.store.ledger();
             let desired = entry.digest_with_secrets(run.system, run.store.key());
             let is_drift = desired.is_some_and(|desired| ledger.cause(&entry.id, &desired) == ChangeCause::Drift);
-            !is_drift && (ledger.owned.get(&entry.id).is_some_and(has_written) || run.has_writer(entry, paths))
+            // Without a digest, a changed definition hides an edit by hand. An old secret must leave no copy, though.
+            let is_certain =
+                |owned: &OwnedResource| owned.had_secret() || owned.desired.is_none() || only_adds(entry, diff);
+            let is_own = ledger
+                .owned
+                .get(&entry.id)
+                .is_some_and(|owned| has_written(owned) && is_certain(owned));
+            !is_drift && (is_own || run.find_writer(entry, paths).is_some_and(is_certain))
         })
     }
 
@@ -101,21 +108,23 @@ impl Run<'_, '_> {
         diff: &Diff,
         is_own: &dyn Fn(&Self, [&AbsPath; 2]) -> bool,
     ) -> Result<(), String> {
-        let only_adds = is_edit(entry) && diff.changes.iter().all(|change| change.from == Shown::Absent);
         for (path, real, digest) in self.list_changed_files(entry, diff) {
             let Some(digest) = digest else { continue };
-            let is_safe = self.keeper.as_mut().and_then(|keeper| keeper.is_safe(&real, &digest));
+            let is_safe = self
+                .originals
+                .as_mut()
+                .and_then(|originals| originals.is_safe(&real, &digest));
             let is_safe = is_safe.unwrap_or_else(|| is_own(self, [&path, &real]));
-            let Some(keeper) = self.keeper.as_mut().filter(|_| !is_safe) else {
+            let Some(originals) = self.originals.as_mut().filter(|_| !is_safe) else {
                 continue;
             };
 
-            let has_copy = keeper.originals.contains(&real);
-            if only_adds && has_copy {
-                keeper.unkept.insert(real);
+            let has_copy = originals.copies.contains(&real);
+            if only_adds(entry, diff) && has_copy {
+                originals.uncopied.insert(real);
                 continue;
             }
-            let name = keeper.copy(&real, digest, self.system)?;
+            let name = originals.copy(&real, digest, self.system)?;
             // The report of a takeover already names the file.
             if has_copy || self.store.ledger().is_managed(&entry.id) {
                 self.emit(Event::Noted(format!("{path}: {}", describe_copy(&name))));
@@ -124,8 +133,8 @@ impl Run<'_, '_> {
         Ok(())
     }
 
-    /// Returns whether the ledger shows that another resource has written a file.
-    fn has_writer(&self, entry: &Entry, paths: [&AbsPath; 2]) -> bool {
+    /// Returns a resource that has written a file, according to the ledger.
+    fn find_writer(&self, entry: &Entry, paths: [&AbsPath; 2]) -> Option<&OwnedResource> {
         let is_same_file = |id: &ResourceId| {
             paths
                 .iter()
@@ -139,17 +148,18 @@ impl Run<'_, '_> {
             owned.had_secret()
                 || has_written(owned) && removed_parts(owned).is_some_and(|parts| parts.iter().any(is_content))
         };
-        let mut managed = self.store.ledger().owned.iter();
-        managed.any(|(id, owned)| is_same_file(id) && has_content(owned))
+        let managed = self.store.ledger().owned.iter();
+        let writers = managed.filter(|(id, owned)| is_same_file(id) && has_content(owned));
+        writers.map(|(_, owned)| owned).max_by_key(|owned| owned.had_secret())
     }
 
     /// Records the content that a successful change has left in its files.
     pub(super) fn record_written(&mut self, entry: &Entry, diff: &Diff) {
         if let Some(written) = self
-            .keeper
+            .originals
             .as_mut()
             .filter(|_| diff.has("content"))
-            .map(Keeper::written)
+            .map(OriginalsIndex::written)
             && let Some((path, new)) = written.find_replaced(entry, diff)
         {
             return written
@@ -160,10 +170,14 @@ impl Run<'_, '_> {
         }
 
         for (_, real, digest) in self.list_changed_files(entry, diff) {
-            let Some(keeper) = self.keeper.as_mut().filter(|keeper| !keeper.unkept.contains(&real)) else {
+            let Some(originals) = self
+                .originals
+                .as_mut()
+                .filter(|originals| !originals.uncopied.contains(&real))
+            else {
                 continue;
             };
-            let files = &mut keeper.written().0;
+            let files = &mut originals.written().0;
             match digest {
                 None => drop(files.remove(&real)),
                 Some(digest) if is_edit(entry) && !diff.has("exists") => {
@@ -175,10 +189,10 @@ impl Run<'_, '_> {
     }
 
     pub(super) fn store_written(&mut self) {
-        if let Some(keeper) = &self.keeper
-            && let Some(written) = &keeper.written
+        if let Some(originals) = &self.originals
+            && let Some(written) = &originals.written
         {
-            keeper.originals.store_written(written).ok();
+            originals.copies.store_written(written).ok();
         }
     }
 
@@ -190,7 +204,7 @@ impl Run<'_, '_> {
             let own = property.split(" of ").next().unwrap_or(property);
             ATTRIBUTES.contains(&own) || [Diff::UNFINISHED, "real path"].contains(&property)
         };
-        if self.keeper.is_none() || diff.changes.iter().all(|change| keeps_content(&change.property)) {
+        if self.originals.is_none() || diff.changes.iter().all(|change| keeps_content(&change.property)) {
             return Vec::new();
         }
 
@@ -213,6 +227,10 @@ impl Run<'_, '_> {
             .filter_map(describe)
             .collect()
     }
+}
+
+fn only_adds(entry: &Entry, diff: &Diff) -> bool {
+    is_edit(entry) && diff.changes.iter().all(|change| change.from == Shown::Absent)
 }
 
 fn is_edit(entry: &Entry) -> bool {

@@ -105,7 +105,7 @@ impl Originals {
 /// Returns the note that tells the user about the copy `name`.
 pub(crate) fn describe_copy(name: &str) -> String {
     format!(
-        "no run wrote its old content; `fetch {} --original` copies it",
+        "the host keeps its old content; `fetch {} --original` copies it",
         crate::words::shell::quote(name)
     )
 }
