@@ -1,6 +1,7 @@
 //! Adds the triggers that running services need without saying so.
 
 use crate::kinds::{Directory, Edit, File, Package, Service};
+use crate::model::hooks::Prediction;
 use crate::model::{
     AfterFailure, Effect, Effects, Entry, Kind as _, RefreshAction, Subscription, Timing, UnitSettings, unit_template,
 };
@@ -30,6 +31,13 @@ pub(super) fn add_triggers(entries: &mut [Entry], effects: &[Effects]) {
         entries,
         writers: BTreeMap::new(),
         packages: BTreeMap::new(),
+        upgrade: entries.iter().position(|entry| {
+            entry
+                .resource
+                .behavior()
+                .prediction()
+                .is_some_and(Prediction::upgrades_packages)
+        }),
     };
     for (index, Effects { writes, provides, .. }) in effects.iter().enumerate() {
         let entry = &sources.entries[index];
@@ -93,6 +101,7 @@ struct Sources<'s> {
     writers: BTreeMap<&'s str, Vec<usize>>,
     /// By the units that they provide.
     packages: BTreeMap<&'s String, Vec<usize>>,
+    upgrade: Option<usize>,
 }
 
 impl Sources<'_> {
@@ -181,6 +190,7 @@ impl Sources<'_> {
                 .collect(),
             Input::Argument,
         );
+        add(Vec::from_iter(self.upgrade), Input::Argument);
         for directory in ["/etc/default", "/etc/sysconfig", "/etc/init.d"] {
             add(self.at(&format!("{directory}/{name}")), Input::Program);
         }

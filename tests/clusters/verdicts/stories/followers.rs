@@ -132,7 +132,7 @@ pub(super) const STORIES: &[Story] = &[
     (
         "service_follows_its_package",
         &[
-            Sh(r"for version in 1 2; do
+            Sh(r"for version in 1 2 3; do
                 mkdir -p /run/d$version/DEBIAN /run/d$version/lib/systemd/system /run/d$version/usr/share; cd /run/d$version
                 printf 'Package: teller\nVersion: %s\nArchitecture: all\nMaintainer: a\nDescription: a\n' $version >DEBIAN/control
                 printf '[Service]\nExecStart=/bin/sh /usr/share/teller\n' >lib/systemd/system/teller.service
@@ -150,6 +150,18 @@ pub(super) const STORIES: &[Story] = &[
             ],
             Apply,
             Sh("grep -x 2 /run/teller.said"),
+            Sh(r"mkdir /srv/teller; cd /srv/teller; cp ../teller3.deb .
+                { dpkg-deb -f teller3.deb; printf 'Filename: ./teller3.deb\nSize: %s\nSHA256: %.64s\n' $(stat -c %s *.deb) $(sha256sum <teller3.deb | cut -c-64); } >Packages
+                echo 'deb [trusted=yes] file:/srv/teller ./' >/etc/apt/sources.list.d/teller.list; apt-get update -qq
+                unit bystander 'exec sleep infinity'; systemctl start bystander"),
+            define![
+                package_upgrade(),
+                service("teller").running(),
+                service("bystander").running()
+            ],
+            Run("apply", 0, "service[teller]"),
+            super::Step::Lacks("service[bystander]"),
+            Sh("grep -x 3 /run/teller.said; rm /etc/apt/sources.list.d/teller.list"),
         ],
     ),
     (
@@ -187,7 +199,7 @@ pub(super) const STORIES: &[Story] = &[
         &[
             Sh(
                 "packages hello; backports; sed -i /NotAutomatic/d /srv/backports/Release
-            find /var/lib/apt /var/cache/apt -exec touch -h -d '90 days ago' {} +",
+            find /var/lib/apt /var/cache -exec touch -h -d '90 days ago' {} +",
             ),
             define![package("hello").latest()],
             Apply,

@@ -1,8 +1,10 @@
 use super::init_script;
 use super::related_units::regenerate_parts;
-use crate::kinds::Package;
 use crate::kinds::prelude::*;
-use crate::model::{Change, Entry, Reload, UnitAction, UnitDetails, UnitSettings, UnitState, unit_template};
+use crate::kinds::{Package, PackageUpgrade};
+use crate::model::{
+    Change, Entry, Reload, Subscription, UnitAction, UnitDetails, UnitSettings, UnitState, unit_template,
+};
 use crate::words::check_unit_name;
 use std::time::Duration;
 
@@ -195,6 +197,7 @@ impl Service {
     pub(crate) fn follow(
         &self,
         action: RefreshAction,
+        triggers: &[Subscription],
         cause: &Entry,
         diff: Option<&Diff>,
         system: &dyn ReadSystem,
@@ -203,6 +206,9 @@ impl Service {
         let takes_effect = |change: &Change| match (&change.from, &change.to) {
             // The service has not been running from a package that was missing.
             (from, _) if cause.as_kind::<Package>().is_some() => change.property == "version" && *from != Shown::Absent,
+            (from, _) if cause.as_kind::<PackageUpgrade>().is_some() => {
+                *from != Shown::Absent && self.runs_from(&change.property, triggers)
+            }
             (Shown::Text(old), Shown::Text(new)) if is_unit_file => !have_same_effect(old, new),
             (Shown::Absent, Shown::Text(new)) if is_unit_file => !have_same_effect("", new),
             _ => !["mode", "owner", "group", "real path"]
@@ -226,6 +232,21 @@ impl Service {
             _ if details.can_start && details.can_stop && !is_job => Some(RefreshAction::Restart),
             _ => None,
         }
+    }
+
+    /// Returns whether the service follows a package, or has its name, as `postgresql` has that of `postgresql-15`.
+    fn runs_from(&self, package: &str, triggers: &[Subscription]) -> bool {
+        let unit = self.unit();
+        let rest = package.strip_prefix(unit.split(['@', '.']).next().unwrap_or_default());
+        let is_server = |rest: &str| {
+            ["", "-server", "-server-core", "-ce", ".io"].contains(&rest)
+                || rest
+                    .strip_prefix('-')
+                    .is_some_and(|version| version.parse::<u16>().is_ok())
+        };
+        let is_followed =
+            |trigger: &Subscription| trigger.on.kind.as_str() == Package::KIND && trigger.on.key == package;
+        rest.is_some_and(is_server) || triggers.iter().any(is_followed)
     }
 
     fn is_init_script(&self, system: &dyn ReadSystem) -> bool {

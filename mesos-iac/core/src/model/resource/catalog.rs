@@ -93,7 +93,7 @@ impl Entry {
             .as_kind::<crate::kinds::Service>()
             .filter(|_| subscription.is_implied)
         {
-            Some(service) => service.follow(subscription.action, cause, diff, system),
+            Some(service) => service.follow(subscription.action, &self.refresh_on, cause, diff, system),
             None => Some(subscription.action),
         }
     }
