@@ -41,7 +41,9 @@ pub struct Port {
     is_built_in: bool,
 }
 
-impl Endpoint for Port {}
+impl Endpoint for Port {
+    const IS_PORT: bool = true;
+}
 
 impl Port {
     /// Creates the endpoint for a TCP port. `service` is the name under which clients find the port.
@@ -151,7 +153,9 @@ pub struct Exporter {
     pub(super) address: Option<IpAddr>,
 }
 
-impl Endpoint for Exporter {}
+impl Endpoint for Exporter {
+    const IS_PORT: bool = true;
+}
 
 impl Exporter {
     /// The service whose clients may connect to all exporters.

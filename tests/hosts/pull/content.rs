@@ -120,6 +120,12 @@ fn secret_is_in_no_object_journal_or_output(site: &mut Site<'_>) {
     site.publish("-vv", 4);
     show(site, "status", "42-leaks");
     show(site, "history", "command[leak]");
+    // The edit by hand has left a copy, which only root can read.
+    let copy = "/var/lib/mesos-iac/originals/etc/password";
+    site.bed.run_on(
+        "node-01",
+        &format!("grep drift {copy} && ! runuser -u nobody cat {copy} && rm {copy}"),
+    );
     for host in site.nodes {
         site.bed.run_on(host, "mesos-iac-agent status >/tmp/status");
         assert_eq!(find_copies(site, host, PASSWORD), "/etc/password\n");

@@ -73,7 +73,7 @@ fn mirror_server_changes_before_its_client(site: &mut Site<'_>) {
 
 fn check_for_drift_renews_a_certificate(site: &mut Site<'_>) {
     site.set("CASE", "certificate");
-    site.publish("", 0);
+    site.publish("--prune", 0);
     site.enroll(&[SERVER], "--drift-every=2s");
     site.await_tick(&[SERVER]);
     // Without ticks, the test has time to see that nginx serves the old certificate.

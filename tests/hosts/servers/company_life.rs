@@ -211,7 +211,7 @@ fn move_database(company: &mut Company<'_>, web: &Host<'_>, old: &Host<'_>, new:
         old.sh("mariadb-snapshot shop dump").as_bytes(),
     );
     new.sh("cat /root/dump | mariadb-snapshot shop restore");
-    company.run("apply", 0);
+    company.run("apply --limit web,monitor", 0);
     company.assert_takes_orders(new);
 
     old.sh("mariadb -e 'DROP DATABASE shop'");

@@ -79,8 +79,14 @@ fn postgres_keeps_data_and_clients(host: &Host<'_>) {
     let upgraded = tuned.set(&format!("postgres.version={}", 32 - version));
     upgraded.stops(&format!("the cluster {version}/main has data"));
     works();
-    host.prune();
+    host.roles("").run(&["apply"], 4);
     works();
+
+    // Only the login that the definition has named ends.
+    host.prune();
+    assert!(!host.succeeds(&psql("shop", "sesame", "SELECT 1")));
+    host.sh(&psql("crm", "crm", "SELECT 1"));
+    assert_eq!(as_postgres(host, "\\c shop\nTABLE orders"), "teapot\n");
 }
 
 fn new_postgres_works_and_stays_up(host: &Host<'_>) {
@@ -159,9 +165,15 @@ fn postgres_moves_to_another_port(host: &Host<'_>) {
         .run(&["apply", "--prune"], 0)
         .assert_output_contains("manages it now");
     moved.run(&["apply", "--prune", "--detailed-exitcode"], 0);
+    let query = format!("PGPORT=5544 {}", psql("reports", OTHER_PASSWORD, "TABLE orders"));
+    assert_eq!(host.sh(&query), "teapot\n");
+
     host.prune();
-    let query = psql("reports", OTHER_PASSWORD, "TABLE orders");
-    assert_eq!(host.sh(&format!("PGPORT=5544 {query}")), "teapot\n");
+    assert!(!host.succeeds(&query));
+    assert_eq!(
+        host.sh("cd / && runuser -u postgres -- psql -Atp 5544 -c 'TABLE orders' shop"),
+        "teapot\n"
+    );
 }
 
 fn mariadb_keeps_data_and_clients(host: &Host<'_>) {

@@ -15,6 +15,10 @@ pub(super) const TESTS: &[Test] = &[
         "firewall_waits_for_a_moved_database",
         firewall_waits_for_a_moved_database,
     ),
+    (
+        "dropped_site_keeps_its_port_until_pruned",
+        dropped_site_keeps_its_port_until_pruned,
+    ),
     ("ssh_survives_socket_activation", ssh_survives_socket_activation),
     ("login_of_the_run_stays_possible", login_of_the_run_stays_possible),
     ("reader_of_later_tables_is_pruned", reader_of_later_tables_is_pruned),
@@ -39,7 +43,9 @@ fn kept_database_keeps_its_backups(host: &Host<'_>) {
     let moved = roles("database blog-elsewhere").with_options(["--limit", host.name]);
     moved.stops("the database blog moves to another host");
     sql("ALTER DATABASE blog CONNECTION LIMIT 0");
-    moved.apply();
+    moved
+        .run(&["apply"], 4)
+        .assert_output_contains("database[blog] is no longer declared");
 
     for names in ["database", ""] {
         roles(names)
@@ -80,9 +86,46 @@ fn firewall_waits_for_a_moved_database(host: &Host<'_>) {
         assert!(is_open(port));
 
         host.sh(closing);
-        roles(names).apply();
+        roles(names).run(&["apply", "--prune"], 0);
         assert!(!is_open(port));
     }
+}
+
+fn dropped_site_keeps_its_port_until_pruned(host: &Host<'_>) {
+    host.start_with("");
+    let is_open = || {
+        host.outside()
+            .succeeds(&format!("timeout 2 bash -c '</dev/tcp/{}/80'", host.address()))
+    };
+    host.roles("firewall site").apply();
+
+    let dropped = host.roles("firewall");
+    dropped
+        .run(&["plan"], 0)
+        .assert_output_contains("may still need a port");
+    for _ in 0..2 {
+        dropped
+            .run(&["apply"], 4)
+            .assert_output_contains("may still need a port");
+    }
+    assert!(is_open());
+
+    dropped.run(&["apply", "--prune"], 0);
+    assert!(!is_open());
+    dropped.apply();
+
+    // A leaver has no ports, and so holds none.
+    let rule = r#"firewall.rules=["tcp dport 8080 accept"]"#;
+    host.roles("firewall ben").set(rule).apply();
+    dropped.apply();
+    host.sh("! nft list table inet firewall | grep 8080");
+
+    host.roles("firewall blog-remote").apply();
+    host.sh("runuser -u postgres -- psql blog -c 'CREATE TABLE posts ()'");
+    dropped
+        .run(&["apply", "--prune"], 4)
+        .assert_output_contains("it is not empty");
+    host.sh("nft list table inet firewall | grep 5432");
 }
 
 fn pool_follows_updates_and_keeps_data(host: &Host<'_>) {

@@ -1,4 +1,5 @@
-//! A seeded property test: after `apply` and `--prune`, the host is as before, apart from what the report names.
+//! A seeded property test: after `apply` and `--prune`, the host is as before, apart from declared access
+//! and what the report names.
 //! `PRUNE_SEED=N` selects other resources and earlier states.
 
 use super::stories::prunable::{ITEMS, Item};
@@ -9,6 +10,16 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 use std::collections::BTreeSet;
 
 const ROUNDS: usize = 5;
+
+/// The earlier states that have the declared access, each with the script that takes it away. Runs revoke that too.
+const REVOKED: [(&str, &str); 3] = [
+    (
+        "setfacl -m u:nobody:r /srv/shared",
+        "setfacl -x u:nobody /srv/shared; getfacl -c /srv/shared | grep daemon || setfacl -b /srv/shared",
+    ),
+    ("gpasswd -M nosudo adm", "gpasswd -M '' adm"),
+    ("ufw allow 443/tcp", "ufw delete allow 443/tcp"),
+];
 
 fn describe(host: &Host<'_>) -> BTreeSet<String> {
     sh(host, "describe_host").lines().map(str::to_owned).collect()
@@ -54,7 +65,10 @@ pub(super) fn prune_restores_the_host(host: &Host<'_>) {
             .collect();
         sh(host, &states.join("\n"));
         forget_runs(host);
+        let revoked = REVOKED.iter().filter(|(state, _)| states.contains(state));
+        revoked.clone().for_each(|(_, removal)| drop(sh(host, removal)));
         let before = describe(host);
+        revoked.for_each(|(state, _)| drop(sh(host, state)));
         let kinds: Vec<&str> = items.iter().map(|item| item.kind).collect();
         host.apply(&format!("prunable:{}", kinds.join(",")));
         assert_ne!(describe(host), before);

@@ -294,8 +294,11 @@ fn further_orphan_cancels_no_pruning() {
     site.variables.remove("LEAVER");
     site.publish_value("extra --to web-0 --prune").expect(0);
 
-    assert_has(
-        &site.publish_value("5 --to web-0").expect(1).stderr,
-        &["prunes user[leaver]", "add `--prune`"],
+    site.publish_value("5 --to web-0").expect(0);
+    let plan = site.roll_out("promote * --plan").expect(0).stdout;
+    let (_, pruned) = plan.split_once("prune on web-[1-").expect(&plan);
+    assert!(
+        pruned.contains("user[leaver]") && !pruned.contains("/etc/extra"),
+        "{plan}"
     );
 }

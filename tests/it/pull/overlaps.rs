@@ -422,12 +422,7 @@ fn rollback_prunes_only_what_it_undoes() {
 
     site.report(0, News::Orphan("file[/etc/old]"));
     let plan = site.roll_out("rollback --plan").expect(0).stdout;
-    assert!(
-        !plan.contains("prune on") && plan.contains("`--undo orphans`"),
-        "{plan}"
-    );
-    let plan = site.roll_out("rollback --plan --undo orphans").expect(0).stdout;
-    assert_has(&plan, &["prune on web-0,", "file[/etc/old]"]);
+    assert!(plan.contains("prune on web-0,") && !plan.contains("/etc/old"), "{plan}");
 }
 
 #[test]

@@ -416,7 +416,7 @@ impl<'c> HostPlanner<'c> {
             );
             only_access.extend((access.is_only_access() && !grants.is_empty()).then(|| id.clone()));
             for grant in grants.into_iter().filter(|grant| !given.contains(&grant.name)) {
-                if new.is_none_or(|new| new.remainder(grant.revocation).is_some()) {
+                if new.is_none_or(|new| new.narrow_revocation(grant.revocation).is_some()) {
                     revoked.insert(grant.name, grant.is_login);
                 }
             }

@@ -1,10 +1,10 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run, check};
-use crate::kinds::{Package, Service};
+use crate::kinds::{Edit, Package, Service};
 use crate::model::{
-    Catalog, Check, Diff, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Ownership, Reason, Result,
-    Shown, SystemError,
+    Catalog, Check, Diff, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Ownership, Reason,
+    Resource, Result, Shown, SystemError,
 };
 use crate::plan::{call_kind_catching_panics, list_enabled_timers};
 use crate::words::ResourceId;
@@ -183,10 +183,19 @@ impl<'c> Run<'c, '_> {
                 .ledger()
                 .owned
                 .get(&entry.id)
-                .and_then(|owned| owned.inverse.as_ref()?.resource().ok());
+                .and_then(|owned| owned.inverse.as_ref()?.resource().ok())
+                .or_else(|| self.find_inverse_of_predecessor(entry));
             call_kind_catching_panics("check", || Ok(rules.inverse_on(self.system, stored.as_deref()))).ok()?
         });
         own.map_or_else(|| Inverse::of(entry), |inverse| Inverse::from_resource(&*inverse))
+    }
+
+    /// Returns the inverse of an earlier edit whose line of access `entry` replaces. That line must not return.
+    fn find_inverse_of_predecessor(&self, entry: &Entry) -> Option<Box<dyn Resource>> {
+        let (edit, ledger) = (entry.as_kind::<Edit>()?, self.store.ledger());
+        let edits = ledger.granted.keys().filter(|id| id.kind == entry.id.kind);
+        let mut inverses = edits.filter_map(|id| ledger.owned.get(id)?.inverse.as_ref()?.resource().ok());
+        inverses.find(|inverse| edit.succeeds(&**inverse, self.system))
     }
 
     /// Returns a record that marks a resource before it gets its first secret. Without the mark, the next plan after an

@@ -15,7 +15,7 @@ use crate::plan::{
 use crate::state::Store;
 use crate::system::PlanningSystem;
 use crate::words::{AbsPath, ResourceId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// Stops managing orphans without removing them, and reports each to `on_event`. Ignores the IDs of resources that are
 /// still in the catalog.
@@ -71,7 +71,7 @@ pub fn forget(catalog: &Catalog, store: &mut Store, ids: &[ResourceId], on_event
     summary
 }
 
-/// Message for an orphan that is kept because the saved plan does not include its removal.
+/// Message for an orphan that is kept because the saved plan or the release does not include its removal.
 const NOT_PLANNED_MESSAGE: &str = "its removal is not part of the plan";
 
 const STOPPED_MESSAGE: &str = "the run was stopped";
@@ -188,7 +188,7 @@ pub(super) fn objects_owned_by(orphan: &Orphan) -> Vec<Effect> {
 }
 
 /// Returns a path that stays after a removal: one that the kind names, or an edited file that is now empty.
-fn find_leftover(inverse: &dyn Resource, system: &dyn System) -> Option<AbsPath> {
+pub(super) fn find_leftover(inverse: &dyn Resource, system: &dyn System) -> Option<AbsPath> {
     let rules = inverse.behavior().pruning();
     if let Some(path) = rules.and_then(|rules| rules.leftover(system)) {
         return system.entry(&path).ok()?.map(|_| path);
@@ -313,8 +313,13 @@ impl Run<'_, '_> {
                     self.prune_orphans(catalog, &causes);
                 }
             }
-            None if orphans.is_empty() => {}
-            None => self.prune_orphans(catalog, &orphans),
+            None => {
+                let grantors: HashSet<&ResourceId> = self.revocations.due.iter().map(|one| &one.grantor).collect();
+                self.revocations.replaced = orphans.extract_if(.., |orphan| grantors.contains(&orphan.id)).collect();
+                if !orphans.is_empty() {
+                    self.prune_orphans(catalog, &orphans);
+                }
+            }
         }
     }
 
@@ -344,14 +349,14 @@ impl Run<'_, '_> {
         orphans.extract_if(.., is_cause).collect()
     }
 
-    fn predict_removal(&self, catalog: &Catalog, orphan: &Orphan, removals: &Removals<'_>) -> Planned {
+    pub(super) fn predict_removal(&self, catalog: &Catalog, orphan: &Orphan, removals: &Removals<'_>) -> Planned {
         match removals.find_reason_to_release(&orphan.id) {
             Some(_) => Planned::NoChange,
             None => plan_orphan(orphan.clone(), catalog, &PlanningSystem(self.system)).removal,
         }
     }
 
-    fn find_reason_not_to_prune(&self, catalog: &Catalog) -> Option<String> {
+    pub(super) fn find_reason_not_to_prune(&self, catalog: &Catalog) -> Option<String> {
         Some(if !self.options.prune {
             "it is no longer in the definition".to_owned()
         } else if !self.store.ledger().damage.is_none() {
@@ -368,9 +373,10 @@ impl Run<'_, '_> {
 
     /// Removes the orphans that nothing needs. Checks all removals first, because the timer that backs up a database
     /// comes before the database that cannot be dropped.
-    fn prune_orphans(&mut self, catalog: &Catalog, orphans: &[Orphan]) {
+    pub(super) fn prune_orphans(&mut self, catalog: &Catalog, orphans: &[Orphan]) {
         let (system, relations) = (self.system, self.store.relations().clone());
         let removals = Removals::new(catalog, orphans, &relations, system);
+        let spared = self.exchange.extras().spared.clone();
         if let Some((id, reason)) = removals.find_veto() {
             for orphan in orphans {
                 let outcome = match orphan.id == *id {
@@ -381,7 +387,11 @@ impl Run<'_, '_> {
             }
             return;
         }
-        let predict = |orphan: &Orphan| self.predict_removal(catalog, orphan, &removals);
+        // An orphan that is spared keeps what it needs, like one whose removal is refused.
+        let predict = |orphan: &Orphan| match spared.contains(&orphan.id) {
+            true => Planned::Failed(NOT_PLANNED_MESSAGE.to_owned()),
+            false => self.predict_removal(catalog, orphan, &removals),
+        };
         let mut waiting: Vec<_> = orphans.iter().map(|orphan| (orphan, predict(orphan))).collect();
         let refused = waiting
             .iter()
@@ -389,10 +399,9 @@ impl Run<'_, '_> {
         let mut refused: BTreeSet<_> = refused.map(|(orphan, _)| orphan.id.clone()).collect_tree();
         let mut holds = removals.find_holds(&refused);
         let (mut remaining, mut unmanaged) = (RemainingPaths::default(), UnmanagedRefreshes::new());
-        while let Some(next) = waiting
-            .iter()
-            .position(|(orphan, removal)| *removal == Planned::NoChange || !holds.contains_key(&orphan.id))
-        {
+        while let Some(next) = waiting.iter().position(|(orphan, removal)| {
+            *removal == Planned::NoChange || !holds.contains_key(&orphan.id) && !spared.contains(&orphan.id)
+        }) {
             let (orphan, _) = waiting.remove(next);
             let outcome = self
                 .decide_without_removal(catalog, orphan, &remaining, &removals)
@@ -417,6 +426,7 @@ impl Run<'_, '_> {
         for (orphan, removal) in waiting {
             let holder = holds.get(&orphan.id);
             let outcome = match removal {
+                _ if spared.contains(&orphan.id) => OrphanOutcome::Kept(NOT_PLANNED_MESSAGE.to_owned()),
                 Planned::Failed(reason) => OrphanOutcome::Failed(reason),
                 _ => OrphanOutcome::Kept(holder.map(describe_hold).unwrap_or_default()),
             };
@@ -526,7 +536,7 @@ impl Run<'_, '_> {
         Ok(outcome)
     }
 
-    fn finish_orphan(&mut self, orphan: &Orphan, mut outcome: OrphanOutcome) {
+    pub(super) fn finish_orphan(&mut self, orphan: &Orphan, mut outcome: OrphanOutcome) {
         if let OrphanOutcome::Kept(reason) | OrphanOutcome::Released(reason) = &mut outcome
             && let Some(sweep) = self.side_effects.describe_sweep(&orphan.id)
         {
@@ -567,6 +577,6 @@ impl Run<'_, '_> {
     }
 }
 
-fn describe_hold(user: &ResourceId) -> String {
+pub(super) fn describe_hold(user: &ResourceId) -> String {
     format!("{user} stays, and needs it")
 }

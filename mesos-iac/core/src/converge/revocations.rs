@@ -2,15 +2,18 @@
 
 use super::event::{Event, OrphanOutcome, Outcome};
 use super::executor::{Run, check};
+use super::prune::{describe_hold, find_leftover};
+use crate::collect::CollectTree as _;
+use crate::kinds::is_database;
 use crate::model::{
     Catalog, ChangeCause, Check, Diff, Effect, Entry, Inverse, LedgerRecord, Orphan, Ownership, Resource, RunContext,
 };
-use crate::plan::revocations::{ACCESS_KIND, Revocation, Standing, find_revocations};
-use crate::plan::{call_kind_catching_panics, share_edited_file};
+use crate::plan::revocations::{ACCESS_KIND, GrantState, Revocation, find_revocations, find_stale_service};
+use crate::plan::{Planned, Removals, call_kind_catching_panics, share_edited_file};
 use crate::state::Store;
 use crate::state::history::LogEntry;
 use crate::words::ResourceId;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::time::Instant;
 
 /// The progress of the revocations of a run.
@@ -19,6 +22,10 @@ pub(super) struct Revocations {
     pub(super) due: Vec<Revocation>,
     /// The grants that are gone, each after its resource. A revert would bring them back, so the ledger still has them.
     done: Vec<(ResourceId, String)>,
+    /// The orphans that `--prune` removes only after the restarts, because programs still use their access.
+    pub(super) replaced: Vec<Orphan>,
+    /// The dropped roles that `--prune` cannot remove, each with the reason. They keep their access.
+    kept_roles: HashMap<String, String>,
     /// True if the run covers the orphans, and has not been reverted.
     pub(super) may_forget: bool,
 }
@@ -27,17 +34,17 @@ pub(super) struct Revocations {
 pub(super) fn forget_grants(id: &ResourceId, catalog: &Catalog, store: &mut Store) -> Option<Event> {
     let is_grant = id.kind.as_str() == ACCESS_KIND;
     let mut records = Vec::new();
-    for (giver, granted) in &store.ledger().granted {
+    for (grantor, granted) in &store.ledger().granted {
         if is_grant && granted.grants.contains_key(&id.key) {
             let mut granted = granted.clone();
             granted.grants.remove(&id.key);
             records.push(LedgerRecord::Granted {
-                id: giver.clone(),
+                id: grantor.clone(),
                 granted: Some(granted),
             });
-        } else if giver == id && catalog.entry(id).is_none() {
+        } else if grantor == id && catalog.entry(id).is_none() {
             records.push(LedgerRecord::Granted {
-                id: giver.clone(),
+                id: grantor.clone(),
                 granted: None,
             });
         }
@@ -66,21 +73,92 @@ impl<'c> Run<'c, '_> {
         self.revocations.may_forget = true;
     }
 
-    /// Revokes the grants that [`Self::find_revocations`] has found. This needs no turn, and failures do not prevent it.
-    pub(super) fn revoke(&mut self) {
+    /// Revokes the grants whose account or server pruning may remove. Those that programs are leaving must outlast the
+    /// restarts.
+    pub(super) fn revoke_before_pruning(&mut self) {
+        self.revocations.kept_roles = self.find_kept_roles();
+        let due: Vec<_> = self.revocations.due.extract_if(.., |one| !one.is_replaced).collect();
+        self.revoke(&due);
+    }
+
+    /// Returns the dropped roles that pruning cannot remove, each with the reason.
+    fn find_kept_roles(&self) -> HashMap<String, String> {
+        let dropped = self
+            .revocations
+            .due
+            .iter()
+            .filter_map(|one| Some((one.dropped_role.as_ref()?, &one.grantor)));
+        let dropped: Vec<_> = dropped.collect();
+        if dropped.is_empty() {
+            return HashMap::new();
+        }
+
+        let catalog = self.values.catalog;
+        let orphans = self.store.ledger().prunable_orphans(catalog);
+        let removals = Removals::new(catalog, &orphans, self.store.relations(), self.system);
+        let veto = removals.find_veto().map(|(id, _)| describe_hold(id));
+        let refusal = self.find_reason_not_to_prune(catalog).or(veto);
+
+        // The removal of an account may be refused only because it still has its grants.
+        let is_refused = |orphan: &&Orphan| {
+            !self.store.ledger().granted.contains_key(&orphan.id)
+                && matches!(self.predict_removal(catalog, orphan, &removals), Planned::Failed(_))
+        };
+        let refused = orphans
+            .iter()
+            .filter(is_refused)
+            .map(|orphan| orphan.id.clone())
+            .collect_tree();
+        let holds = removals.find_holds(&refused);
+        let find_hold = |grantor| {
+            holds
+                .get(grantor)
+                .filter(|root| refused.contains(*root))
+                .map(describe_hold)
+        };
+        dropped
+            .into_iter()
+            .filter_map(|(role, grantor)| Some((role.clone(), refusal.clone().or_else(|| find_hold(grantor))?)))
+            .collect()
+    }
+
+    /// Revokes the remaining grants, and prunes the orphans that have waited for that. Call this after the restarts.
+    pub(super) fn revoke_remaining(&mut self) {
         let due = std::mem::take(&mut self.revocations.due);
+        let is_complete = self.revoke(&due);
+
+        let orphans = std::mem::take(&mut self.revocations.replaced);
+        if !orphans.is_empty() && is_complete {
+            self.prune_orphans(self.values.catalog, &orphans);
+        } else {
+            for orphan in &orphans {
+                self.finish_orphan(
+                    orphan,
+                    OrphanOutcome::Kept("programs may still use its access".to_owned()),
+                );
+            }
+        }
+    }
+
+    /// Revokes grants. This needs no turn, and failures do not prevent it. Returns whether none has failed, or waits
+    /// for programs.
+    fn revoke(&mut self, due: &[Revocation]) -> bool {
+        if due.is_empty() {
+            return true;
+        }
+
         self.answers.clear();
         let (system, context) = (
             &self.answers.wrap_system(self.system),
             RunContext::new(self.managed, None),
         );
-        let standings: Vec<Standing> = due.iter().map(|one| one.check(system, &context)).collect();
+        let states: Vec<GrantState> = due.iter().map(|one| one.check(system, &context)).collect();
 
         // Two declarations can overlap, as a range of ports and a single port do, or a key and a line.
         let in_force = due
             .iter()
-            .zip(&standings)
-            .filter(|(_, standing)| matches!(standing, Standing::InForce(_)));
+            .zip(&states)
+            .filter(|(_, state)| matches!(state, GrantState::InForce(_)));
         let in_force: Vec<&dyn Resource> = in_force.filter_map(|(one, _)| one.resource()).collect();
         let kinds: HashSet<&str> = in_force.iter().map(|resource| resource.typetag_name()).collect();
         let may_overlap = |entry: &&Entry| {
@@ -114,28 +192,86 @@ impl<'c> Run<'c, '_> {
             })
             .collect();
 
-        for (revocation, standing) in due.iter().zip(standings) {
+        let stale = find_stale_service(self.values.catalog, &|service| {
+            self.store.ledger().owed.contains_key(&service.id)
+        });
+        let mut is_complete = true;
+        for (revocation, state) in due.iter().zip(states) {
             let started = Instant::now();
-            let outcome = match standing {
-                Standing::Gone => None,
-                Standing::Waiting(note) => {
+            let delay = revocation
+                .describe_wait(stale)
+                .or_else(|| self.describe_delay(revocation));
+            let state = match (state, delay) {
+                (GrantState::InForce(_), Some(reason)) => {
+                    is_complete = false;
+                    GrantState::Waiting(format!("{} stays: {reason}", revocation.id))
+                }
+                (state, _) => state,
+            };
+            let outcome = match state {
+                GrantState::Gone => None,
+                GrantState::Waiting(note) => {
                     self.emit(Event::Noted(note));
                     continue;
                 }
-                Standing::Unknown(reason) => Some(Outcome::Failed(reason)),
-                Standing::InForce(diff) => Some(self.revoke_one(revocation, diff)),
+                GrantState::Unknown(reason) => Some(Outcome::Failed(reason)),
+                GrantState::InForce(diff) => Some(self.revoke_one(revocation, diff)),
             };
 
             if matches!(outcome, None | Some(Outcome::Changed(_))) {
                 self.revocations
                     .done
-                    .push((revocation.giver.clone(), revocation.id.key.clone()));
+                    .push((revocation.grantor.clone(), revocation.id.key.clone()));
+            } else {
+                is_complete = false;
             }
             if let Some(outcome) = outcome {
                 self.report_revocation(&revocation.id, outcome, started);
             }
         }
         self.restore_overlaps(intact);
+        is_complete
+    }
+
+    /// Returns why programs keep their access for now: their role stays, or a reboot window or a turn delays its successor.
+    fn describe_delay(&self, revocation: &Revocation) -> Option<String> {
+        let role = revocation.dropped_role.as_ref();
+        if let Some(reason) = role.and_then(|role| self.revocations.kept_roles.get(role)) {
+            return Some(reason.clone());
+        }
+
+        let deferred = &self.exchange.extras().deferred;
+        if !revocation.serves_programs || deferred.is_empty() && self.turns.postponed.is_empty() {
+            return None;
+        }
+        let is_delayed = |entry: &&Entry| {
+            let may_replace = revocation.is_replaced || role.is_some() || entry.id.kind == revocation.grantor.kind;
+            may_replace
+                && !entry.is_reboot()
+                && (deferred.contains(&entry.id) || self.turns.postponed.contains_key(&entry.id))
+        };
+        let delayed = self.values.catalog.resources().find(is_delayed)?;
+        Some(format!("{} waits for a turn or a reboot", delayed.id))
+    }
+
+    /// Returns why a change must not close a port of a dropped role.
+    pub(super) fn describe_closing(&self, entry: &Entry, diff: &Diff) -> Option<String> {
+        let (catalog, ledger) = (self.values.catalog, self.store.ledger());
+        let hold = ledger.describe_closing(entry, diff, catalog)?;
+        if !self.options.prune {
+            return Some(hold);
+        }
+
+        let orphans = ledger.prunable_orphans(catalog);
+        let removals = Removals::new(catalog, &orphans, self.store.relations(), self.system);
+        let mut databases = orphans.iter().filter(|orphan| is_database(&orphan.id));
+        databases.find_map(|orphan| match self.predict_removal(catalog, orphan, &removals) {
+            Planned::Failed(reason) => Some(format!(
+                "{} stays, and may need a port that this change closes: {reason}",
+                orphan.id
+            )),
+            _ => None,
+        })
     }
 
     fn revoke_one(&mut self, revocation: &Revocation, diff: Diff) -> Outcome {
@@ -143,7 +279,8 @@ impl<'c> Run<'c, '_> {
         let Some(resource) = revocation.resource().filter(|_| !self.options.control.is_stopped()) else {
             return Outcome::NotReached;
         };
-        if let Some(hold) = revocation.describe_hold().filter(|_| !self.options.prune) {
+        let is_pruned = self.options.prune && !self.exchange.extras().spared.contains(&revocation.grantor);
+        if let Some(hold) = revocation.describe_hold().filter(|_| !is_pruned) {
             return Outcome::Failed(hold);
         }
         if let Some(because) = self.find_missing_replacement(revocation) {
@@ -162,6 +299,12 @@ impl<'c> Run<'c, '_> {
                 if let Ok(entry) = Entry::unmanaged(dyn_clone::clone_box(resource)) {
                     self.record_written(&entry, &diff);
                 }
+                if is_pruned && let Some(path) = find_leftover(resource, self.system) {
+                    self.emit(Event::Noted(format!(
+                        "{}: {path} stays on the host",
+                        revocation.grantor
+                    )));
+                }
                 Outcome::Changed(diff)
             }
             Err(error) => Outcome::Failed(revocation.describe_failure(&error.to_string())),
@@ -171,8 +314,8 @@ impl<'c> Run<'c, '_> {
     /// Returns a resource whose failure may have left programs with only the old access: one of the same kind, or a
     /// service that has not started with its new login.
     fn find_missing_replacement(&self, revocation: &Revocation) -> Option<ResourceId> {
-        let (giver, ledger) = (&revocation.giver, self.store.ledger());
-        let may_replace = |id: &ResourceId| id.kind == giver.kind || ledger.owed.contains_key(id);
+        let (grantor, ledger) = (&revocation.grantor, self.store.ledger());
+        let may_replace = |id: &ResourceId| id.kind == grantor.kind || ledger.owed.contains_key(id);
         let failed = self
             .failed
             .iter()
@@ -191,13 +334,13 @@ impl<'c> Run<'c, '_> {
             .store
             .ledger()
             .owned
-            .get(&revocation.giver)
+            .get(&revocation.grantor)
             .filter(|_| revocation.is_login);
         let mut records = Vec::from_iter((!self.has_changes).then_some(LedgerRecord::Began));
-        records.extend(account.map(|owned| owned.record_revocation(&revocation.giver)));
+        records.extend(account.map(|owned| owned.record_revocation(&revocation.grantor)));
         let recorded = self
             .store
-            .record_push([&revocation.giver])
+            .record_push([&revocation.grantor])
             .and_then(|()| self.store.promise(records));
         recorded.map_err(|error| error.to_string())?;
 

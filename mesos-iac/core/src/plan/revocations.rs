@@ -3,11 +3,11 @@
 use super::call_kind::call_kind_catching_panics;
 use super::find_resource_needing_orphan;
 use super::types::{Because, Doubt, Planned, PlannedResource};
-use crate::kinds::Edit;
+use crate::kinds::{Edit, Service};
 use crate::model::run::granted::StoredGrant;
 use crate::model::{
     Access, Catalog, ChangeCause, Check, Diff, Effect, Entry, Error, Granted, Ledger, Orphan, Ownership, ReadSystem,
-    Resource, RunContext, SystemError,
+    RefreshAction, Resource, RunContext, SystemError,
 };
 use crate::words::ResourceId;
 use std::collections::{HashMap, HashSet};
@@ -19,21 +19,23 @@ pub(crate) const ACCESS_KIND: &str = "core.access";
 pub(crate) struct Revocation {
     /// The name of the grant, as a key.
     pub(crate) id: ResourceId,
-    pub(crate) giver: ResourceId,
+    pub(crate) grantor: ResourceId,
     pub(crate) is_login: bool,
     /// The resource that revokes the grant. `None` if there is nothing to revoke.
     pub(crate) resource: Result<Option<Box<dyn Resource>>, String>,
     /// True if programs may need the access of an orphan.
     pub(crate) serves_programs: bool,
+    /// True if these programs may move to the login of a declared resource of the same kind when they restart.
+    pub(crate) is_replaced: bool,
     /// The dropped role whose programs may still need the access.
     pub(crate) dropped_role: Option<String>,
 }
 
 /// The state of a grant on the host.
-pub(crate) enum Standing {
+pub(crate) enum GrantState {
     Gone,
     InForce(Diff),
-    /// The revocation would lock out this run.
+    /// The revocation would lock out this run, or a program.
     Waiting(String),
     Unknown(String),
 }
@@ -64,10 +66,11 @@ pub(crate) fn find_revocations<'c>(
         }
     }
 
+    let kinds: HashSet<_> = declared.keys().map(|id| &id.kind).collect();
     let (mut revocations, mut seen) = (Vec::new(), HashSet::new());
-    for (giver, granted) in &ledger.granted {
-        let declaration = declared.get(giver).copied().flatten();
-        let is_orphaned = !declared.contains_key(giver);
+    for (grantor, granted) in &ledger.granted {
+        let declaration = declared.get(grantor).copied().flatten();
+        let is_orphaned = !declared.contains_key(grantor);
         for (name, stored) in granted
             .grants
             .iter()
@@ -79,7 +82,7 @@ pub(crate) fn find_revocations<'c>(
             let is_own = !stored.is_login
                 || ledger
                     .owned
-                    .get(giver)
+                    .get(grantor)
                     .is_some_and(|it| it.ownership == Ownership::Created);
             let resource = match declaration {
                 _ if given.contains(name) || !is_own || !seen.insert(name) => Ok(None),
@@ -88,11 +91,11 @@ pub(crate) fn find_revocations<'c>(
                         .revocation
                         .resource()
                         .map(|revocation| match entry.resource.behavior().access() {
-                            Some(access) => access.remainder(revocation),
+                            Some(access) => access.narrow_revocation(revocation),
                             None => Some(revocation),
                         })
                 }
-                None => select_for_orphan(giver, granted, stored, catalog, ledger, system),
+                None => select_for_orphan(grantor, granted, stored, catalog, ledger, system),
             };
 
             let access = resource
@@ -105,17 +108,35 @@ pub(crate) fn find_revocations<'c>(
             let has_gone = |(role, instances): &&(String, usize)| {
                 serves_programs && catalog.roles.get(role).is_none_or(|role| role.instances < *instances)
             };
+            let dropped_role = granted.role.as_ref().filter(has_gone).map(|(role, _)| role.clone());
+            let has_successor = serves_programs && dropped_role.is_none() && kinds.contains(&grantor.kind);
+            let is_replaced = has_successor && access.is_some_and(Access::outlasts_restarts);
             revocations.push(Revocation {
                 id,
-                giver: giver.clone(),
+                grantor: grantor.clone(),
                 is_login: stored.is_login,
                 resource,
                 serves_programs,
-                dropped_role: granted.role.as_ref().filter(has_gone).map(|(role, _)| role.clone()),
+                is_replaced,
+                dropped_role,
             });
         }
     }
     revocations
+}
+
+/// Returns a service that people restart, and for which `is_pending` holds.
+pub(crate) fn find_stale_service<'c>(
+    catalog: &'c Catalog,
+    is_pending: &dyn Fn(&'c Entry) -> bool,
+) -> Option<&'c ResourceId> {
+    let is_stale = |entry: &&'c Entry| {
+        entry
+            .as_kind::<Service>()
+            .is_some_and(|service| service.leaves_pending(RefreshAction::Restart))
+            && is_pending(entry)
+    };
+    catalog.resources().find(is_stale).map(|entry| &entry.id)
 }
 
 pub(crate) fn grant_names(resource: &dyn Resource) -> impl Iterator<Item = String> + use<> {
@@ -125,7 +146,7 @@ pub(crate) fn grant_names(resource: &dyn Resource) -> impl Iterator<Item = Strin
 
 /// Returns the revocation for an orphan, unless a declared one has taken its object over.
 fn select_for_orphan(
-    giver: &ResourceId,
+    grantor: &ResourceId,
     granted: &Granted,
     stored: &StoredGrant,
     catalog: &Catalog,
@@ -133,19 +154,23 @@ fn select_for_orphan(
     system: &dyn ReadSystem,
 ) -> Result<Option<Box<dyn Resource>>, String> {
     // The inverse knows the state before the first change, such as the mask of an ACL.
-    let inverse = ledger.owned.get(giver).and_then(|owned| owned.inverse.as_ref());
+    let inverse = ledger.owned.get(grantor).and_then(|owned| owned.inverse.as_ref());
     let inverse = inverse.filter(|_| granted.is_only_access && granted.grants.len() == 1);
     let revocation = inverse.unwrap_or(&stored.revocation);
     let resource = revocation.resource()?;
 
     let orphan = Orphan {
-        id: giver.clone(),
+        id: grantor.clone(),
         ownership: Ownership::Created,
         inverse: Some(revocation.clone()),
     };
     let has_successor = find_resource_needing_orphan(&orphan, catalog, system).is_some()
         || Edit::find_edit_managing_orphaned_lines(&*resource, catalog, system).is_some();
-    Ok(Some(resource).filter(|_| !has_successor))
+    let narrowed = resource
+        .behavior()
+        .access()
+        .and_then(|access| access.narrow_on_host(system));
+    Ok(Some(narrowed.unwrap_or(resource)).filter(|_| !has_successor))
 }
 
 impl Revocation {
@@ -153,26 +178,26 @@ impl Revocation {
         self.resource.as_ref().ok()?.as_deref()
     }
 
-    pub(crate) fn check(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Standing {
+    pub(crate) fn check(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> GrantState {
         let behavior = match &self.resource {
             Ok(Some(resource)) => resource.behavior(),
-            Ok(None) => return Standing::Gone,
-            Err(reason) => return Standing::Unknown(self.describe_failure(reason)),
+            Ok(None) => return GrantState::Gone,
+            Err(reason) => return GrantState::Unknown(self.describe_failure(reason)),
         };
         // Without its server or firewall, a grant has no effect.
         let is_missing = |program: &str| system.has_program(program).is_ok_and(|exists| !exists);
         if behavior.programs().into_iter().any(is_missing) || behavior.access().is_some_and(|it| it.is_needless(system))
         {
-            return Standing::Gone;
+            return GrantState::Gone;
         }
 
         match call_kind_catching_panics("check", || behavior.check(system)) {
-            Ok(Check::NoChange) | Err(Error::System(SystemError::Unknowable { .. })) => Standing::Gone,
+            Ok(Check::NoChange) | Err(Error::System(SystemError::Unknowable { .. })) => GrantState::Gone,
             Ok(Check::Change(diff)) => match behavior.access().and_then(|access| access.reason_to_wait(system, run)) {
-                Some(reason) => Standing::Waiting(format!("{} stays: {reason}", self.id)),
-                None => Standing::InForce(diff),
+                Some(reason) => GrantState::Waiting(format!("{} stays: {reason}", self.id)),
+                None => GrantState::InForce(diff),
             },
-            Err(error) => Standing::Unknown(self.describe_failure(&error.to_string())),
+            Err(error) => GrantState::Unknown(self.describe_failure(&error.to_string())),
         }
     }
 
@@ -183,19 +208,26 @@ impl Revocation {
 
     /// Returns why only `--prune` may revoke the grant.
     pub(crate) fn describe_hold(&self) -> Option<String> {
-        let (role, giver) = (self.dropped_role.as_ref()?, self.giver.to_string());
+        let (role, grantor) = (self.dropped_role.as_ref()?, self.grantor.to_string());
         Some(format!(
             "the role {role} is no longer declared, but its programs may still need this access; declare the role \
              again, revoke the access with `apply --prune`, or keep it with `forget {}`",
-            crate::words::shell::quote(&giver)
+            crate::words::shell::quote(&grantor)
         ))
     }
 
+    /// Returns why the grant stays while `service` has not restarted.
+    pub(crate) fn describe_wait(&self, service: Option<&ResourceId>) -> Option<String> {
+        let service = service.filter(|_| self.is_replaced)?;
+        Some(format!("{service} may use it until its pending restart"))
+    }
+
     /// Returns the entry of the plan, if a run may change the host or fail. `changing` has the objects that the
-    /// declared resources may change, each with its resource.
+    /// declared resources may change, each with its resource. `stale` is a service whose restart would stay pending.
     pub(super) fn plan(
         &self,
         changing: &HashMap<Effect, &ResourceId>,
+        stale: Option<&ResourceId>,
         system: &dyn ReadSystem,
         run: &RunContext<'_>,
     ) -> Option<PlannedResource> {
@@ -210,15 +242,16 @@ impl Revocation {
             .iter()
             .flatten()
             .find_map(|effect| changing.get(effect))
-            .filter(|first| ***first != self.giver);
+            .filter(|first| ***first != self.grantor);
 
-        let planned = match (self.check(system, run), self.describe_hold(), first) {
-            (Standing::Gone | Standing::Waiting(_), ..) => return None,
-            (Standing::InForce(diff), Some(hold), _) => unknown(Because::Unknowable(hold), Some(diff)),
-            (Standing::InForce(diff), None, Some(first)) => unknown(Because::Upstream((*first).clone()), Some(diff)),
-            (Standing::InForce(diff), None, None) => Planned::WouldChange(diff),
-            (Standing::Unknown(_), _, Some(first)) => unknown(Because::Upstream((*first).clone()), None),
-            (Standing::Unknown(reason), _, None) => Planned::Failed(reason),
+        let hold = self.describe_hold().or_else(|| self.describe_wait(stale));
+        let planned = match (self.check(system, run), hold, first) {
+            (GrantState::Gone | GrantState::Waiting(_), ..) => return None,
+            (GrantState::InForce(diff), Some(hold), _) => unknown(Because::Unknowable(hold), Some(diff)),
+            (GrantState::InForce(diff), None, Some(first)) => unknown(Because::Upstream((*first).clone()), Some(diff)),
+            (GrantState::InForce(diff), None, None) => Planned::WouldChange(diff),
+            (GrantState::Unknown(_), _, Some(first)) => unknown(Because::Upstream((*first).clone()), None),
+            (GrantState::Unknown(reason), _, None) => Planned::Failed(reason),
         };
         Some(PlannedResource {
             id: self.id.clone(),

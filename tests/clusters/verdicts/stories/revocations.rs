@@ -12,6 +12,26 @@ fn on_orders(user: &str, privileges: &[&str]) -> impl Declare {
         .grant(privileges.iter().copied())
 }
 
+fn login(user: &str) -> impl Declare {
+    postgres_user(user).password(&password())
+}
+
+fn reading(user: &str) -> impl Declare {
+    postgres_privileges(user, "till")
+        .on_all_tables("public")
+        .grant(["SELECT"])
+}
+
+/// Returns the file that names the login of `till`.
+fn named(user: &str) -> impl Declare {
+    file("/etc/till.conf").content(user)
+}
+
+/// Returns a service that uses its old login when it stops.
+fn till() -> mesos_iac::kinds::ServiceBuilder {
+    service("till").running()
+}
+
 pub(super) const STORIES: &[Story] = &[
     ("leaver_loses_key_and_sudo", &[
         define![
@@ -89,6 +109,61 @@ pub(super) const STORIES: &[Story] = &[
         Apply,
         Sh("not id busy"),
     ]),
+    ("stock_rule_of_sudo_returns", &[
+        Sh("useradd -G sudo adam; groupadd -f wheel; useradd -G wheel will
+            echo '# %wheel ALL=(ALL) ALL' >>/etc/sudoers; cp /etc/sudoers /run/stock"),
+        define![
+            line("/etc/sudoers").matching("^%sudo").content("%sudo ALL=(ALL) NOPASSWD: /bin/true"),
+            line("/etc/sudoers").matching("%wheel").content("%wheel ALL=(ALL) NOPASSWD: ALL"),
+            line("/etc/sudoers").content("%admin ALL=(ALL) ALL"),
+            line("/etc/sudoers").content("root\tALL=(ALL:ALL) ALL")
+        ],
+        Apply,
+        define![
+            line("/etc/sudoers").matching("^%sudo").content("%sudo ALL=(ALL) NOPASSWD: ALL"),
+            line("/etc/sudoers").matching("%wheel").content("%wheel ALL=(ALL) NOPASSWD: ALL")
+        ],
+        Apply,
+        Sh("runuser -u adam -- sudo -n id; runuser -u will -- sudo -n id"),
+        define![line("/etc/sudoers").matching("^%sudo.*ALL").content("%sudo ALL=(ALL) NOPASSWD: /bin/ls")],
+        Apply,
+        NOTHING,
+        Apply,
+        Sh("diff /run/stock /etc/sudoers; not runuser -u adam -- sudo -n id; sudo -lU adam | grep '(ALL : ALL) ALL'"),
+        Sh("echo '%wheel ALL=(root) NOPASSWD: /bin/ls' >>/etc/sudoers"),
+        define![line("/etc/sudoers").content("%wheel ALL=(root) NOPASSWD: /bin/ls")],
+        Run("apply", 0, ""),
+        NOTHING,
+        Apply,
+        Sh("diff /run/stock /etc/sudoers"),
+    ]),
+    ("denial_outlasts_the_rule_beside_it", &[
+        Sh("useradd ada; useradd bob; echo 'bob ALL=NOPASSWD: ALL' >/etc/sudoers.d/a-bob"),
+        define![sudo_rule("mixed").line("bob ALL=!/usr/bin/id").user("ada").command("ALL").no_password()],
+        Apply,
+        NOTHING,
+        Apply,
+        Sh("not runuser -u ada -- sudo -n true; runuser -u bob -- sudo -n true; not runuser -u bob -- sudo -n id"),
+        PRUNE,
+        Sh("test ! -e /etc/sudoers.d/mixed"),
+    ]),
+    ("old_login_outlasts_the_restart_of_its_client", &[
+        Sh("packages postgresql; systemctl start postgresql; pg 'CREATE DATABASE till'; pg 'CREATE TABLE orders (n int)' till
+            printf '[Service]\nExecStart=sleep 600\nExecStop=/srv/flush\n' >/etc/systemd/system/till.service
+            printf '#!/bin/sh\nPGPASSWORD=hunter2 psql -h 127.0.0.1 -U $(cat /run/login) till -c \"TABLE orders\" && cp /etc/till.conf /run/login' >/srv/flush
+            chmod +x /srv/flush; printf first >/run/login"),
+        define![login("first"), reading("first"), named("first"), till()],
+        Apply,
+        define![login("second"), reading("second"), named("second"), till()],
+        PRUNE,
+        Sh("grep second /run/login; test -z \"$(pg \"SELECT 1 FROM pg_roles WHERE rolname = 'first'\")\""),
+        define![login("third"), reading("third"), named("third"), till().restart_by_hand()],
+        Run("plan", 0, "until its pending restart"),
+        Run("apply --prune", 0, "until its pending restart"),
+        Sh("systemctl restart till; grep third /run/login"),
+        Apply,
+        Sh("not env PGPASSWORD=hunter2 psql -h 127.0.0.1 -U second till -c 'SELECT 1'; systemctl stop till postgresql"),
+    ]),
     ("acl_entry_is_revoked", &[
         Sh("packages acl; useradd ida; install -m 600 /etc/hostname /srv/ledger"),
         define![acl("/srv/ledger", "user:ida:r")],
@@ -136,9 +211,11 @@ pub(super) const STORIES: &[Story] = &[
         define![mysql_user("clerk").password(&password()), mysql_privileges("clerk", "shop").grant(["SELECT"])],
         Apply,
         Sh("ask='mysql -u clerk -phunter2 shop -e'; $ask 'SELECT * FROM orders'; not $ask 'DELETE FROM orders'"),
+        Sh("systemd-run -qu session mysql -u clerk -phunter2 shop -e 'SELECT SLEEP(600)'
+            until my 'SHOW PROCESSLIST' | grep 'clerk.*SLEEP'; do systemctl is-active session; sleep 0.1; done"),
         NOTHING,
         Apply,
-        Sh("not mysql -u clerk -phunter2 -e 'SELECT 1'"),
+        Sh("not mysql -u clerk -phunter2 -e 'SELECT 1'; timeout 9 sh -c 'while systemctl is-active session; do sleep 0.1; done'"),
         define![mysql_user("clerk").password(&password())],
         Apply,
         Sh("mysql -u clerk -phunter2 -e 'SELECT 1'; systemctl stop mariadb"),

@@ -1,5 +1,6 @@
 //! Recognizes the files and edits that give access: rules of sudo, and SSH keys.
 
+use super::login::ADMIN_GROUPS;
 use super::ssh_key::is_entry;
 use crate::kinds::prelude::*;
 
@@ -25,6 +26,13 @@ impl AccessFile {
         let noun = if self == Self::Sudoers { "sudo rules" } else { "keys" };
         self.gives_access(text)
             .then(|| Grant::new(format!("{noun} in {key}"), revocation))
+    }
+
+    /// Returns the lines of a file that must outlast its rules: denials, aliases and settings of sudo.
+    pub(in crate::kinds) fn find_restrictions(self, text: &str) -> Option<String> {
+        let joined = text.replace("\\\n", " ");
+        let rest = joined.split_inclusive('\n').filter(|line| !self.gives_access(line));
+        Some(rest.collect::<String>()).filter(|rest| rest.lines().any(is_entry))
     }
 
     pub(in crate::kinds) fn gives_access(self, text: &str) -> bool {
@@ -57,6 +65,32 @@ impl AccessFile {
             Self::Sudoers => text.replace("\\\n", " ").lines().filter(is_rule).any(allows_command),
         }
     }
+}
+
+/// Returns the rule that distributions ship for the subject of `line`, unless it allows more than `line`.
+pub(in crate::kinds) fn find_stock_rule(path: &AbsPath, line: &str) -> Option<String> {
+    let subject = find_admin(path, line)?;
+    let words = line
+        .trim_start()
+        .strip_prefix(subject)?
+        .replace("NOPASSWD:", "")
+        .replace([' ', '\t', '\r', '\n'], "");
+    ["ALL=(ALL)ALL", "ALL=(ALL:ALL)ALL"]
+        .contains(&&*words)
+        .then(|| line.trim_end().replace("NOPASSWD: ", "").replace("NOPASSWD:", ""))
+}
+
+/// Returns the subject of a rule in the main file of sudo, if that is root or a group of administrators.
+pub(in crate::kinds) fn find_admin<'l>(path: &AbsPath, line: &'l str) -> Option<&'l str> {
+    let subject = line
+        .split_whitespace()
+        .next()
+        .filter(|_| path.as_str() == "/etc/sudoers")?;
+    let is_admin = subject == "root"
+        || subject
+            .strip_prefix('%')
+            .is_some_and(|group| ADMIN_GROUPS.contains(&group));
+    is_admin.then_some(subject)
 }
 
 #[cfg(test)]

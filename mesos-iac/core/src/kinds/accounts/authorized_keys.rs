@@ -579,7 +579,7 @@ impl Access for AuthorizedKeys {
         true
     }
 
-    fn remainder(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_revocation(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         None
     }
 

@@ -147,7 +147,7 @@ impl Access for GroupMember {
         super::login::is_person(&self.user, system)
     }
 
-    fn remainder(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_revocation(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         None
     }
 

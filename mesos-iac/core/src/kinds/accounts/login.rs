@@ -5,7 +5,7 @@ use super::access_files::AccessFile;
 use super::ssh_key::is_entry;
 use crate::kinds::prelude::*;
 
-const ADMIN_GROUPS: [&str; 3] = ["admin", "sudo", "wheel"];
+pub(super) const ADMIN_GROUPS: [&str; 3] = ["admin", "sudo", "wheel"];
 
 fn is_login(user: &str, system: &dyn ReadSystem) -> bool {
     let account = system.user(user).ok().flatten().filter(|_| !system.is_simulated());

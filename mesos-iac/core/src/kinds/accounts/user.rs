@@ -504,7 +504,7 @@ impl Access for User {
         self.system
     }
 
-    fn remainder(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_revocation(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         let decides = match as_kind::<Self>(&*revocation) {
             Some(own) => own.ends_login || self.password.is_some(),
             None => self.groups.is_some(),

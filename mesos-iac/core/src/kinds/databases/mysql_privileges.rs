@@ -332,6 +332,10 @@ impl Access for MysqlPrivileges {
         true
     }
 
+    fn outlasts_restarts(&self) -> bool {
+        true
+    }
+
     fn reason_to_wait(&self, system: &dyn ReadSystem, run: &RunContext<'_>) -> Option<String> {
         let account = format!("{}@{}", self.user, self.host);
         let is_declared = run.is_managed(&Mysql::object_effect("user", &account))
@@ -346,8 +350,10 @@ impl Access for MysqlPrivileges {
         Some(format!("{objects} run as {account}"))
     }
 
-    fn remainder(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
-        let privileges = self.privileges.remainder(&as_kind::<Self>(&*revocation)?.privileges)?;
+    fn narrow_revocation(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+        let privileges = self
+            .privileges
+            .narrow_revocation(&as_kind::<Self>(&*revocation)?.privileges)?;
         Some(Box::new(Self {
             privileges,
             ..self.clone()

@@ -162,13 +162,14 @@ impl Pruning for MysqlUser {
         }
 
         let login = match self.server.account_rows(system)?.has(&["plugin", NATIVE_PLUGIN]) {
-            true => format!("{NATIVE_PLUGIN} AS '*{}'", "0".repeat(40)),
+            true => format!("{NATIVE_PLUGIN} AS '{IMPOSSIBLE_HASH}'"),
             false => format!("{SHA2_PLUGIN} BY RANDOM PASSWORD"),
         };
         let account = Mysql::quote_account(&self.name, &self.host);
         self.server
             .client(system)?
-            .execute(system, &[format!("ALTER USER {account} IDENTIFIED WITH {login}")])
+            .execute(system, &[format!("ALTER USER {account} IDENTIFIED WITH {login}")])?;
+        self.end_sessions(system)
     }
 }
 
@@ -251,7 +252,8 @@ impl Converge for MysqlUser {
             return self.end_login(system);
         }
         if !self.present {
-            return client.execute(system, &[format!("DROP USER {account}")]);
+            client.execute(system, &[format!("DROP USER {account}")])?;
+            return self.end_sessions(system);
         }
         let rows = self.server.account_rows(system)?;
         let plugin = self.desired_plugin(&rows)?;
@@ -330,6 +332,29 @@ fn decode_hex(digits: &str) -> Option<Vec<u8>> {
     (0..digits.len()).step_by(2).map(byte).collect()
 }
 
+/// The hash of no password.
+const IMPOSSIBLE_HASH: &str = "*0000000000000000000000000000000000000000";
+
+impl MysqlUser {
+    /// Ends the sessions of an account that has lost its login, because they keep their privileges. The server does not
+    /// tell which account of a name a session has, so this waits for the last one.
+    fn end_sessions(&self, system: &dyn System) -> Result<()> {
+        let (name, host) = (Mysql::quote_string(&self.name), Mysql::quote_string(&self.host));
+        let sql = format!(
+            "SELECT 'session', id FROM information_schema.processlist WHERE user = BINARY {name} AND id <> CONNECTION_ID() \
+             AND NOT EXISTS (SELECT 1 FROM mysql.user WHERE User = {name} AND Host <> {host} \
+             AND authentication_string <> '{IMPOSSIBLE_HASH}');"
+        );
+
+        let client = self.server.client(system)?;
+        for [id] in client.query(system, &sql)?.find_all(&["session"]) {
+            // The session may have ended by itself.
+            client.execute(system, &[format!("KILL {id}")]).ok();
+        }
+        Ok(())
+    }
+}
+
 impl Access for MysqlUser {
     fn grants(&self) -> Vec<Grant> {
         let revocation = Self {
@@ -350,7 +375,11 @@ impl Access for MysqlUser {
         true
     }
 
-    fn remainder(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn outlasts_restarts(&self) -> bool {
+        true
+    }
+
+    fn narrow_revocation(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         None
     }
 

@@ -417,8 +417,14 @@ impl Access for PostgresPrivileges {
         true
     }
 
-    fn remainder(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
-        let privileges = self.privileges.remainder(&as_kind::<Self>(&*revocation)?.privileges)?;
+    fn outlasts_restarts(&self) -> bool {
+        true
+    }
+
+    fn narrow_revocation(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+        let privileges = self
+            .privileges
+            .narrow_revocation(&as_kind::<Self>(&*revocation)?.privileges)?;
         Some(Box::new(Self {
             privileges,
             ..self.clone()

@@ -457,7 +457,11 @@ impl Access for PostgresUser {
         true
     }
 
-    fn remainder(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn outlasts_restarts(&self) -> bool {
+        true
+    }
+
+    fn narrow_revocation(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         let own = as_kind::<Self>(&*revocation)?;
         let decides = own.attributes.keys().any(|name| self.attributes.contains_key(name))
             || own.memberships.keys().any(|role| self.memberships.contains_key(role));

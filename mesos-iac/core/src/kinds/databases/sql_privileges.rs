@@ -229,7 +229,7 @@ impl Privileges {
     }
 
     /// Returns the part of a revocation that this declaration neither makes nor contradicts.
-    pub(super) fn remainder(&self, revocation: &Self) -> Option<Self> {
+    pub(super) fn narrow_revocation(&self, revocation: &Self) -> Option<Self> {
         let revokes_all = self.revoke_others || self.revoke.contains(ALL);
         let is_decided = match revocation.revoke.first() {
             Some(name) => self.grant.contains(ALL) || self.revoke.contains(name),

@@ -7,7 +7,7 @@ use super::ini_setting::Setting;
 use super::line::Line;
 use super::replacement;
 use super::text::{Lines, Pattern};
-use crate::kinds::accounts::access_files::AccessFile;
+use crate::kinds::accounts::access_files::{AccessFile, find_admin, find_stock_rule};
 use crate::kinds::accounts::login::reason_to_keep_lines;
 use crate::kinds::files::existing_entry::require_lasting_target;
 use crate::kinds::files::file::{File, path_digest};
@@ -344,6 +344,40 @@ impl Edit {
         })
     }
 
+    /// Returns whether `inverse` undoes the line that this edit would replace.
+    pub(crate) fn succeeds(&self, inverse: &dyn Resource, system: &dyn ReadSystem) -> bool {
+        let inverse = as_kind::<Self>(inverse).filter(|inverse| inverse.path() == self.path());
+        inverse.is_some_and(|inverse| {
+            let replaced = self.find_replaced_line(system).unwrap_or_default();
+            matches!(inverse.apply_to_content(Some(replaced.as_bytes()), system), Ok(Some(_)))
+        })
+    }
+
+    /// Returns the line of the host that this edit would replace.
+    fn find_replaced_line(&self, system: &dyn ReadSystem) -> Option<String> {
+        let before = read_text(system, self.path()).ok()??;
+        let after = self.apply_to_content(Some(before.as_bytes()), system).ok()??.content;
+        let after = String::from_utf8_lossy(&after);
+        let (replaced, _) = before.lines().zip(after.lines()).find(|(old, new)| old != new)?;
+        (before.lines().count() == after.lines().count()).then(|| replaced.to_owned())
+    }
+
+    /// Returns the edit that changes the declared line of an administrator's rule to `line`. Adds no line.
+    fn replace_admin_rule(&self, line: &str) -> Option<Self> {
+        let content = AccessFile::of(self.path()).and(self.content.as_ref())?;
+        let declared = String::from_utf8(constant_bytes(content)?).ok()?;
+        find_admin(self.path(), &declared).filter(|_| matches!(self.rule, Rule::Line(_)))?;
+        Some(Self {
+            rule: Rule::Replacement(Pattern(format!(
+                "^{}$",
+                regex::escape(declared.trim_end_matches(['\r', '\n']))
+            ))),
+            content: Some(Content::bytes(line.replace('\\', r"\\").as_bytes())),
+            absent: false,
+            ..self.removal_edit()?
+        })
+    }
+
     /// Returns whether `content` already has the line, block or setting that this edit manages, even with another
     /// value.
     fn is_present_in(&self, content: &[u8]) -> bool {
@@ -444,15 +478,18 @@ pub(super) const NEVER_CONVERGES_MESSAGE: &str = "the pattern matches the result
 impl Access for Edit {
     fn grants(&self) -> Vec<Grant> {
         let text = self.content.as_ref().and_then(Content::redacted).unwrap_or_default();
+        // A host has such a rule from its distribution, unless the inverse in the ledger says otherwise.
+        let stock = find_stock_rule(self.path(), &text).and_then(|rule| self.replace_admin_rule(&rule));
+        let revocation = stock.or_else(|| self.removal_edit());
         let grant = |(file, removal): (AccessFile, Self)| file.grant(&self.target.to_string(), &text, removal);
-        Vec::from_iter(AccessFile::of(self.path()).zip(self.removal_edit()).and_then(grant))
+        Vec::from_iter(AccessFile::of(self.path()).zip(revocation).and_then(grant))
     }
 
     fn is_only_access(&self) -> bool {
         !self.grants().is_empty()
     }
 
-    fn remainder(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_revocation(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         None
     }
 
@@ -465,6 +502,21 @@ impl Access for Edit {
             .filter(|line| !after.lines().any(|kept| kept == *line))
             .collect();
         reason_to_keep_lines(self.path(), &removed.join("\n"), system)
+    }
+}
+
+impl Pruning for Edit {
+    fn inverse_on(&self, system: &dyn ReadSystem, previous: Option<&dyn Resource>) -> Option<Box<dyn Resource>> {
+        let replaced = match previous.and_then(as_kind::<Self>) {
+            Some(previous) => previous
+                .content
+                .as_ref()
+                .filter(|_| !previous.absent)?
+                .redacted()?
+                .replace(r"\\", r"\"),
+            None => self.find_replaced_line(system)?,
+        };
+        Some(Box::new(self.replace_admin_rule(&replaced)?))
     }
 }
 
@@ -542,6 +594,11 @@ impl Converge for Edit {
     }
 
     fn creates(&self, system: &dyn ReadSystem, diff: &Diff, _: bool) -> Result<bool> {
+        // The inverse puts the earlier rule back.
+        if self.pruning().is_some() {
+            return Ok(true);
+        }
+
         let mut lines = diff.changes.iter().filter(|change| change.property.starts_with("line"));
         // A new key in JSON also changes the line before it, which gets a comma.
         Ok(
@@ -556,6 +613,10 @@ impl Converge for Edit {
 
     fn access(&self) -> Option<&dyn Access> {
         AccessFile::of(self.path()).map(|_| self as _)
+    }
+
+    fn pruning(&self) -> Option<&dyn Pruning> {
+        self.replace_admin_rule("").map(|_| self as _)
     }
 
     fn programs(&self) -> Vec<&str> {

@@ -23,6 +23,7 @@ pub struct LineBuilder {
 ///
 /// The content replaces the last line that matches the pattern or equals the content. If there is no such line, the
 /// content is added as a new line. Pruning removes the line if it was added, but keeps it if it replaced another line.
+/// Any run revokes a line of keys or of sudoers.
 #[reference]
 pub fn line(path: impl Into<String>) -> LineBuilder {
     LineBuilder {

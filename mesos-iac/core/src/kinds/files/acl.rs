@@ -439,7 +439,7 @@ impl Access for Acl {
             .is_some_and(|(key, (list, _))| list.get(&key) == Some(&0))
     }
 
-    fn remainder(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_revocation(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         None
     }
 }

@@ -689,10 +689,20 @@ impl Access for File {
     }
 
     fn is_only_access(&self) -> bool {
-        !self.grants().is_empty()
+        let restrictions = AccessFile::of(&self.path).and_then(|file| file.find_restrictions(&self.text()?));
+        !self.grants().is_empty() && restrictions.is_none()
     }
 
-    fn remainder(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_on_host(&self, system: &dyn ReadSystem) -> Option<Box<dyn Resource>> {
+        let restrictions = AccessFile::of(&self.path)?.find_restrictions(&read_text(system, &self.path).ok()??)?;
+        Some(Box::new(Self {
+            present: true,
+            content: Some(Content::bytes(restrictions.as_bytes())),
+            ..self.clone()
+        }))
+    }
+
+    fn narrow_revocation(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         None
     }
 

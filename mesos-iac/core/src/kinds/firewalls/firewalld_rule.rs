@@ -500,7 +500,7 @@ impl Access for FirewalldRule {
         true
     }
 
-    fn remainder(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_revocation(&self, _: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         None
     }
 }

@@ -280,7 +280,33 @@ WantedBy=sysinit.target
     }
 }
 
+impl Access for NftablesTable {
+    /// A table also denies, so no run removes it by itself.
+    fn grants(&self) -> Vec<Grant> {
+        Vec::new()
+    }
+
+    fn admits_to_endpoints(&self) -> bool {
+        true
+    }
+
+    fn closes_port(&self, diff: &Diff) -> bool {
+        let Some(change) = diff.change(&format!("{} content", self.path_with_extension("nft"))) else {
+            return false;
+        };
+        let (Shown::Text(old), Shown::Text(new)) = (&change.from, &change.to) else {
+            return false;
+        };
+        let mut rules = old.lines().filter_map(|line| line.split('#').next()).map(str::trim);
+        rules.any(|rule| rule.contains("dport") && rule.ends_with("accept") && !new.contains(rule))
+    }
+}
+
 impl Converge for NftablesTable {
+    fn access(&self) -> Option<&dyn Access> {
+        Some(self)
+    }
+
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         if self.files.is_empty() {
             return self.check_absent(system);

@@ -82,7 +82,7 @@ pub struct PackageBuilder {
 /// # use mesos_iac::prelude::*;
 /// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
 /// let zookeeper = cx.add(package("zookeeperd").version("3.8.0-11").provides_unit("zookeeper"));
-/// cx.add(service("zookeeper").enabled().running().restart_on(zookeeper));
+/// cx.add(service("zookeeper").enabled().running().after(zookeeper));
 /// # Ok(())
 /// # }
 /// ```

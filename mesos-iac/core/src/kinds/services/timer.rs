@@ -24,9 +24,8 @@ pub struct TimerBuilder {
 /// # use mesos_iac::prelude::*;
 /// # use std::time::Duration;
 /// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
-/// let unit = cx.add(unit_file("bridge.service").service("Type", "oneshot").exec_start(["/usr/local/bin/bridge"]));
-/// let timer = cx.add(timer("bridge").on_boot(Duration::from_secs(30)).on_unit_active(Duration::from_secs(60)));
-/// cx.add(service("bridge.timer").enabled().running().restart_on((unit, timer)));
+/// cx.add(unit_file("bridge.service").service("Type", "oneshot").exec_start(["/usr/local/bin/bridge"]));
+/// cx.add(timer("bridge").on_boot(Duration::from_secs(30)).on_unit_active(Duration::from_secs(60)));
 /// # Ok(())
 /// # }
 /// ```

@@ -22,7 +22,7 @@ pub struct UnitFileBuilder {
 /// ```
 /// # use mesos_iac::prelude::*;
 /// # fn declare(cx: &mut Cx<'_>) -> Result<()> {
-/// let unit = cx.add(
+/// cx.add(
 ///     unit_file("mesos-master.service")
 ///         .unit("Description", "Mesos master")
 ///         .unit("After", "network-online.target")
@@ -30,7 +30,7 @@ pub struct UnitFileBuilder {
 ///         .service("Restart", "always")
 ///         .wanted_by("multi-user.target"),
 /// );
-/// cx.add(service("mesos-master").enabled().running().restart_on(unit));
+/// cx.add(service("mesos-master").enabled().running());
 /// # Ok(())
 /// # }
 /// ```

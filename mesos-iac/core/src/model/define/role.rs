@@ -155,7 +155,10 @@ pub trait Declares {
     label = "not an endpoint",
     note = "add `impl Endpoint for {Self} {{}}`"
 )]
-pub trait Endpoint: Any + fmt::Debug + Clone + Send + Sync {}
+pub trait Endpoint: Any + fmt::Debug + Clone + Send + Sync {
+    /// True if a firewall opens a port for the endpoint. After its role is dropped, only `--prune` closes ports.
+    const IS_PORT: bool = false;
+}
 
 /// An object-safe form of [`Endpoint`], so that endpoints of different types can be stored in one list.
 trait AnyEndpoint: Any + fmt::Debug + Send + Sync {}
@@ -168,15 +171,17 @@ pub struct EndpointInstance {
     /// The index of the host in the cluster's list of hosts.
     pub host: usize,
     /// The qualified name of the exposing role, with its instance.
-    pub(in crate::model) role: &'static str,
+    pub(crate) role: &'static str,
+    pub(crate) is_port: bool,
     endpoint: Arc<dyn AnyEndpoint>,
 }
 
 impl EndpointInstance {
-    pub(crate) fn new(host: usize, role: &'static str, endpoint: impl Endpoint) -> Self {
+    pub(crate) fn new<E: Endpoint>(host: usize, role: &'static str, endpoint: E) -> Self {
         Self {
             host,
             role,
+            is_port: E::IS_PORT,
             endpoint: Arc::new(endpoint),
         }
     }

@@ -1,4 +1,4 @@
-use crate::model::{ReadSystem, Resource, RunContext};
+use crate::model::{Diff, ReadSystem, Resource, RunContext};
 
 /// The access that a resource gives, such as a key, a right in a database, or an open port.
 ///
@@ -21,8 +21,32 @@ pub trait Access {
 
     /// Returns the part of a revocation that remains while this resource is declared. The revocation is that of a grant
     /// which an earlier declaration of the resource has made. Returns `None` if the resource itself decides about it.
-    fn remainder(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
+    fn narrow_revocation(&self, revocation: Box<dyn Resource>) -> Option<Box<dyn Resource>> {
         Some(revocation)
+    }
+
+    /// Returns whether programs read the name of this access when they start, so that it must outlast their restart.
+    #[doc(hidden)]
+    fn outlasts_restarts(&self) -> bool {
+        false
+    }
+
+    /// Returns whether this one resource opens the ports of all roles of its host.
+    #[doc(hidden)]
+    fn admits_to_endpoints(&self) -> bool {
+        false
+    }
+
+    /// Returns whether a change of such a resource closes a port.
+    #[doc(hidden)]
+    fn closes_port(&self, _diff: &Diff) -> bool {
+        false
+    }
+
+    /// Returns a replacement for this revocation, if the object on the host has more than access.
+    #[doc(hidden)]
+    fn narrow_on_host(&self, _system: &dyn ReadSystem) -> Option<Box<dyn Resource>> {
+        None
     }
 
     /// Returns why this revocation must wait for another run.

@@ -38,7 +38,8 @@ impl CatalogPart {
     pub(crate) fn of_run(catalog: &Catalog, extras: &RunExtras, ledger: &Ledger) -> Self {
         let mut part = Self::new(catalog, extras.only.as_ref(), ledger);
         part.refreshable.retain(|id| !extras.deferred.contains(id));
-        part.covers_orphans = extras.covers_orphans;
+        // No person selects the part of a pull, so its revocations must not wait for a whole run.
+        part.covers_orphans = extras.is_pulled;
         part
     }
 

@@ -82,9 +82,9 @@ pub(crate) struct RunExtras {
     /// Resources outside of `only` that wait for a reboot, and so get no refresh either.
     #[serde(skip)]
     pub(crate) deferred: BTreeSet<ResourceId>,
-    /// True if the run handles the orphans despite `only`.
+    /// Orphans that stay although the run prunes, because the release has not shown them.
     #[serde(skip)]
-    pub(crate) covers_orphans: bool,
+    pub(crate) spared: BTreeSet<ResourceId>,
 }
 
 impl RunExtras {

@@ -1,6 +1,6 @@
 //! The access that runs have given on a host.
 
-use crate::model::{Access, Catalog, Entry, Grant, Inverse, Ledger, LedgerRecord, Resource};
+use crate::model::{Access, Catalog, Diff, Entry, Grant, Inverse, Ledger, LedgerRecord, Resource};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -11,6 +11,9 @@ pub struct Granted {
     pub(crate) grants: BTreeMap<String, StoredGrant>,
     /// The role of a resource whose grants serve programs, with the number of its instances.
     pub(crate) role: Option<(String, usize)>,
+    /// The roles whose ports the resource may open.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) admitted: Vec<String>,
     pub(crate) is_only_access: bool,
     /// True if an earlier release has managed the resource, and may have given more.
     pub(crate) is_partial: bool,
@@ -43,6 +46,19 @@ impl Granted {
 }
 
 impl Ledger {
+    /// Returns why only `--prune` may make a change: it closes a port, and a role with ports has been dropped.
+    pub(crate) fn describe_closing(&self, entry: &Entry, diff: &Diff, catalog: &Catalog) -> Option<String> {
+        let admitted = &self.granted.get(&entry.id)?.admitted;
+        let role = admitted.iter().find(|role| !catalog.roles.contains_key(*role))?;
+        let closes = entry.resource.behavior().access()?.closes_port(diff);
+        (closes && !self.orphans(catalog).is_empty()).then(|| {
+            format!(
+                "the role {role} is no longer declared, but its programs may still need a port that this change \
+                 closes; declare the role again, or close the port with `apply --prune`"
+            )
+        })
+    }
+
     /// Returns the record that adds the grants of a declared resource. `is_known` is true if a run has already applied
     /// this declaration.
     pub(crate) fn record_grants(&self, entry: &Entry, catalog: &Catalog, is_known: bool) -> Option<LedgerRecord> {
@@ -58,19 +74,28 @@ impl Ledger {
             .filter(|_| access.is_some_and(Access::serves_programs));
         let role = roles.find(|(_, role)| role.serving.contains(&entry.id));
         let role = role.map(|(name, role)| (name.clone(), role.instances));
-        if is_known && earlier.is_some_and(|earlier| !earlier.is_partial && earlier.role == role) {
+        let admits = access.is_some_and(Access::admits_to_endpoints);
+        let admitted = catalog.roles.iter().filter(|(_, role)| admits && role.has_ports);
+        let admitted: Vec<_> = admitted.map(|(name, _)| name.clone()).collect();
+        if is_known
+            && earlier
+                .is_some_and(|earlier| !earlier.is_partial && earlier.role == role && earlier.admitted == admitted)
+        {
             return None;
         }
 
         let mut granted = Granted {
             grants: earlier.map(|earlier| earlier.grants.clone()).unwrap_or_default(),
             role,
+            admitted,
             ..Granted::default()
         };
         granted.add(&*entry.resource);
-        (earlier.is_some() || !granted.grants.is_empty()).then(|| LedgerRecord::Granted {
-            id: entry.id.clone(),
-            granted: Some(granted),
+        (earlier.is_some() || !granted.grants.is_empty() || !granted.admitted.is_empty()).then(|| {
+            LedgerRecord::Granted {
+                id: entry.id.clone(),
+                granted: Some(granted),
+            }
         })
     }
 }

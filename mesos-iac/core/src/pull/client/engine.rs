@@ -46,6 +46,8 @@ pub(super) struct RunRequest {
     pub(super) has_turn: bool,
     pub(super) may_reboot: bool,
     pub(super) prunes: bool,
+    /// Orphans that stay although the run prunes.
+    pub(super) spared: BTreeSet<ResourceId>,
 }
 
 #[derive(Default)]
@@ -230,7 +232,7 @@ impl<'c> Engine<'c> {
             only: request.only.clone(),
             is_pulled: true,
             deferred: request.deferred.clone(),
-            covers_orphans: mode == Mode::Plan || request.prunes,
+            spared: request.spared.clone(),
             ..self.body.extras.clone()
         };
         if mode != Mode::Apply {

@@ -3,6 +3,8 @@
 use super::Result;
 use super::job::cut_list;
 use crate::collect::CollectTree as _;
+use crate::model::Ledger;
+use crate::plan::revocations::ACCESS_KIND;
 use crate::plan::{Because, Doubt, Plan, Planned};
 use crate::pull::format::Push;
 use crate::state::history::{HistoryDirectory, RunResult};
@@ -12,6 +14,33 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
 const MAX_RESOURCE_BYTES: usize = 16 << 10;
+
+/// Returns the plan with each revocation under the ID of the resource that gave the access, as a push records it.
+pub(super) fn name_grantors(plan: &Plan, ledger: &Ledger) -> Plan {
+    let mut plan = plan.clone();
+    for resource in plan
+        .resources
+        .iter_mut()
+        .filter(|resource| resource.id.kind.as_str() == ACCESS_KIND)
+    {
+        if let Some((grantor, _)) = ledger
+            .granted
+            .iter()
+            .find(|(_, granted)| granted.grants.contains_key(&resource.id.key))
+        {
+            resource.id = grantor.clone();
+        }
+        // A held revocation would undo the push later.
+        if let Planned::Unknown {
+            as_it_stands: Some(diff),
+            ..
+        } = &resource.planned
+        {
+            resource.planned = Planned::WouldChange(diff.clone());
+        }
+    }
+    plan
+}
 
 /// Returns the pushed changes, except those that were reverted or that `plan` agrees with. If the host has the planned
 /// bundle, the log loses these too. Until then, the earlier bundle may still repair, and must not undo them.
@@ -48,9 +77,14 @@ pub(super) fn drop_resolved_pushes(
 }
 
 /// Returns the pushed changes that `plan` would undo, without those up to the push `replaced`.
-pub(super) fn find_conflict(records: &[PushRecord], plan: &Plan, replaced: Option<&str>, prunes: bool) -> Option<Push> {
+pub(super) fn find_conflict(
+    records: &[PushRecord],
+    plan: &Plan,
+    replaced: Option<&str>,
+    is_pruned: &dyn Fn(&ResourceId) -> bool,
+) -> Option<Push> {
     let touched = plan.resources.iter().filter(|resource| may_undo(&resource.planned));
-    let removed = plan.orphans.iter().filter(|_| prunes).map(|orphan| orphan.id.clone());
+    let removed = plan.orphans.iter().map(|orphan| orphan.id.clone()).filter(is_pruned);
     let touched: BTreeSet<ResourceId> = touched
         .map(|resource| resource.id.clone())
         .chain(removed)

@@ -2,7 +2,7 @@
 
 use super::engine::{Engine, RunOutcome, RunRequest, retry};
 use super::job::{Findings, Job, JobResult, Task, cut_message};
-use super::pushes::{drop_resolved_pushes, find_conflict, has_failed};
+use super::pushes::{drop_resolved_pushes, find_conflict, has_failed, name_grantors};
 use super::state::Attempt;
 use super::survey::survey_for_report;
 use super::tick::Client;
@@ -17,7 +17,7 @@ use crate::state::history::{self, HistoryDirectory, RunOrigin, RunResult};
 use crate::state::pushes::{PULL_USER, PushLog, PushRecord};
 use crate::state::{Hold, StateError, UndoLog, UnfinishedRoles};
 use crate::system::local::read_all_facts;
-use crate::words::{ResourceId, join_list};
+use crate::words::ResourceId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -88,10 +88,7 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     let (plan, conflict) = worker.inspect(attempt)?;
     let (progress, mut plan) = match (conflict, attempt) {
         (Some(push), _) => (Progress::Pushed(push), Some(plan)),
-        (None, Some(attempt)) => match worker.refuse_pruning(job.bundle, attempt, &plan)? {
-            Some(reason) => (Progress::Failed(cut_message(reason)), Some(plan)),
-            None => worker.release(attempt, &plan)?,
-        },
+        (None, Some(attempt)) => worker.release(attempt, &plan)?,
         (None, None) if job.task == Task::Repair && worker.needs_repair(&plan) => worker.repair(&plan)?,
         (None, None) => (Progress::Applied, Some(plan)),
     };
@@ -190,14 +187,17 @@ impl Worker<'_> {
         if !self.client.state.bundles.is_interrupted() {
             runs.close_abandoned_runs(self.is_armed());
         }
-        self.pushes.detect_unrecorded_push(&self.client.read_ledger()?)?;
+        let ledger = self.client.read_ledger()?;
+        self.pushes.detect_unrecorded_push(&ledger)?;
         let plan = self.plan()?;
         let records = self.drop_resolved_pushes(&plan, attempt.is_none())?;
+        let pruning = attempt.filter(|attempt| attempt.prunes.is_some());
+        let spared = pruning.map(|attempt| self.find_spared(attempt, &plan)).transpose()?;
         let conflict = find_conflict(
             &records,
-            &plan,
+            &name_grantors(&plan, &ledger),
             attempt.and_then(|attempt| attempt.replaces_push.as_deref()),
-            attempt.is_some_and(|attempt| attempt.prunes.is_some()),
+            &|orphan| spared.as_ref().is_some_and(|spared| !spared.contains(orphan)),
         );
         Ok((plan, conflict))
     }
@@ -210,7 +210,7 @@ impl Worker<'_> {
             .filter(|entry| entry.resource.behavior().step().is_some());
         drop_resolved_pushes(
             &self.client.directory.state,
-            plan,
+            &name_grantors(plan, &self.client.read_ledger()?),
             &steps.map(|entry| &entry.id).collect_tree(),
             is_installed,
         )
@@ -278,21 +278,25 @@ impl Worker<'_> {
         ))
     }
 
-    /// Returns why the host must not prune. A run removes all orphans, so the release must have shown each one.
-    fn refuse_pruning(&self, bundle: Digest, attempt: &Attempt, plan: &Plan) -> Result<Option<String>> {
-        let Some(list) = attempt.prunes else { return Ok(None) };
+    /// Returns the orphans that a pruning must keep, because the release has not shown them.
+    fn find_spared(&self, attempt: &Attempt, plan: &Plan) -> Result<BTreeSet<ResourceId>> {
+        let Some(list) = attempt.prunes else {
+            return Ok(BTreeSet::new());
+        };
         let listed: Vec<Mark> =
-            ObjectKind::ORPHANS.decode(&self.client.fetch_object(bundle, list, ObjectKind::ORPHANS)?)?;
-        let orphans = plan.orphans.iter().map(|orphan| &orphan.id);
-        let others: Vec<_> = orphans
-            .filter(|id| !listed.contains(&resource_mark(id, &self.catalog.host)))
-            .collect();
-        Ok((!others.is_empty()).then(|| {
-            format!(
-                "cannot prune, because the release has not shown all orphans; review them with `publish --prune --plan`: {}",
-                join_list(others)
-            )
-        }))
+            ObjectKind::ORPHANS.decode(&self.client.fetch_object(attempt.bundle, list, ObjectKind::ORPHANS)?)?;
+        let is_spared = |id: &ResourceId| !listed.contains(&resource_mark(id, &self.catalog.host));
+        // Reports lack the orphans that are only access, so a list with all the others covers them too.
+        if !plan.orphans.iter().any(|orphan| is_spared(&orphan.id)) {
+            return Ok(BTreeSet::new());
+        }
+
+        let orphans = self.client.read_ledger()?.orphans(&self.catalog);
+        Ok(orphans
+            .into_iter()
+            .map(|orphan| orphan.id)
+            .filter(is_spared)
+            .collect_tree())
     }
 
     /// Returns the due reboots and all that follows them, if the bundle has started outside of the reboot windows.
@@ -313,7 +317,7 @@ impl Worker<'_> {
     /// Applies a bundle, without the resources that wait for a reboot window.
     fn release(&self, attempt: &Attempt, plan: &Plan) -> Result<(Progress, Option<Plan>)> {
         let deferred = self.find_deferred(Some(attempt), plan);
-        let (progress, rest) = self.run_release(attempt, &deferred)?;
+        let (progress, rest) = self.run_release(attempt, &deferred, self.find_spared(attempt, plan)?)?;
         let Some(after) = &rest else {
             return Ok((progress, rest));
         };
@@ -342,10 +346,15 @@ impl Worker<'_> {
         again.origin.id = self.client.own_origin(RunOrigin::REPAIR).id;
         // The history would order two runs with the same time by their random IDs.
         again.origin.time += 1;
-        self.run_release(&again, &still_deferred)
+        self.run_release(&again, &still_deferred, self.find_spared(attempt, after)?)
     }
 
-    fn run_release(&self, attempt: &Attempt, deferred: &BTreeSet<ResourceId>) -> Result<(Progress, Option<Plan>)> {
+    fn run_release(
+        &self,
+        attempt: &Attempt,
+        deferred: &BTreeSet<ResourceId>,
+        spared: BTreeSet<ResourceId>,
+    ) -> Result<(Progress, Option<Plan>)> {
         let is_first_run = attempt.progress == Progress::Running;
         let within = attempt.confirm_within;
         let reach_store = self.client.store_probe(within.0);
@@ -374,6 +383,7 @@ impl Worker<'_> {
             deferred: deferred.clone(),
             has_turn: attempt.has_turn,
             prunes: attempt.prunes.is_some() && !self.catalog.entries.iter().any(may_replace_orphan),
+            spared,
             may_reboot: !attempt.defers_reboots
                 && attempt.reboots < self.catalog.entries.iter().filter(|entry| entry.is_reboot()).count(),
         })?;

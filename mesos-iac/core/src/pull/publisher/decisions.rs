@@ -23,20 +23,16 @@ pub(crate) enum Decision {
     Rollback,
     Access,
     Secret,
-    Prune,
-    Orphans,
 }
 
 impl Decision {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 6] = [
         Self::Halt,
         Self::Stage,
         Self::Commit,
         Self::Rollback,
         Self::Access,
         Self::Secret,
-        Self::Prune,
-        Self::Orphans,
     ];
 
     /// Returns the name, and the way to keep the decision.
@@ -51,8 +47,6 @@ impl Decision {
             Self::Rollback => ("rollback", "publish a commit that corrects the fault"),
             Self::Access => ("access", "publish a commit that restores no ended access"),
             Self::Secret => ("secret", "publish a commit with the current values of the secrets"),
-            Self::Prune => ("prune", "a host prunes all its orphans or none, so add `--prune`"),
-            Self::Orphans => ("orphans", "a host prunes all its orphans or none"),
         }
     }
 }

@@ -1,6 +1,5 @@
-//! Lists the orphans that a release removes. A host prunes only if it has no others.
+//! Lists the orphans that a release removes. A host keeps all others.
 
-use super::decisions::Decision;
 use super::launch::Launch;
 use super::manifest::{Manifest, Record, Target};
 use super::recipients::Sighting;
@@ -124,18 +123,6 @@ impl<F: Frontend> Publisher<'_, F> {
                 let is_open =
                     |id: &Mark| orphans.contains(id) || unpruned.iter().chain(&staged).any(|it| it.prunes.contains(id));
                 record.prunes = undeclared(&mut requested.keys().copied().filter(is_open));
-                if !self.request.prunes && !orphans.is_subset(&record.prunes) {
-                    let lost = &std::mem::take(&mut record.prunes) & &orphans;
-                    if let Some(first) = lost.first() {
-                        let (source, others) = (last.describe(requested[first]), tables.list(&orphans - &lost));
-                        let text = format!(
-                            "{source} prunes {}; the further orphans {others} cancel that",
-                            tables.list(lost.iter().copied())
-                        );
-                        launch.undone.add(Decision::Prune, text, Some(name));
-                        requested.retain(|id, _| !lost.contains(id));
-                    }
-                }
                 // A later commit that declares a resource again has withdrawn the request.
                 let may_lack = |number: &u64| {
                     outline.lacks_commit_of(*number)
@@ -155,15 +142,10 @@ impl<F: Frontend> Publisher<'_, F> {
             record.standing.postponed = requested;
 
             let present = if found.is_changed { &orphans } else { &found.reported };
-            let has_undone_resource = launch.returning.contains(name) && !of_earlier_bundles.is_disjoint(present);
-            let older = &(&orphans - &of_earlier_bundles) - &record.prunes;
-            let may_prune = older.is_empty() || self.request.undoes.contains(&Decision::Orphans);
-            if self.request.prunes || launch.course.is_rollback && has_undone_resource && may_prune {
-                if launch.course.is_rollback && !older.is_empty() {
-                    let text = format!("orphans go that earlier releases have kept: {}", tables.list(older));
-                    launch.undone.add(Decision::Orphans, text, Some(name));
-                }
+            if self.request.prunes {
                 record.prunes.extend(orphans);
+            } else if launch.course.is_rollback && launch.returning.contains(name) {
+                record.prunes.extend(of_earlier_bundles.intersection(present));
             }
         }
     }

@@ -107,13 +107,12 @@ impl<F: Frontend> Publisher<'_, F> {
             rollout.names(&rebooting.collect::<Vec<_>>()),
             "a due reboot takes place",
         );
-        self.note(
-            keepers,
-            match course.is_rollback {
-                true => "added resources stay beside older orphans; `--undo orphans` prunes all of them",
-                false => "removed resources lose their access, and stay on the hosts until `publish --prune`",
-            },
-        );
+        if !course.is_rollback {
+            self.note(
+                keepers,
+                "removed resources lose their access, and stay on the hosts until `publish --prune`",
+            );
+        }
     }
 
     /// Names the old and the new release of the changed hosts. A plain step to the next release needs that only in a plan.

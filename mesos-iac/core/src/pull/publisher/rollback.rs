@@ -1,6 +1,5 @@
 //! Makes a new release from earlier bundles, and lists the effects that stay.
 
-use super::decisions::Decision;
 use super::decisions::changed_secrets;
 use super::launch::Launch;
 use super::manifest::{Manifest, Outline, Record, Tables, open_or_default};
@@ -75,9 +74,7 @@ impl<F: Frontend> Publisher<'_, F> {
             past.last.records[name].standing.phase != Phase::Complete
                 || is_same && (!past.was_complete() || past.last.outline.held.contains(name))
         };
-        let has_work = |name: &&HostName| {
-            has_other_bundle(name) || self.request.undoes.contains(&Decision::Orphans) || self.request.replaces_pushes
-        };
+        let has_work = |name: &&HostName| has_other_bundle(name) || self.request.replaces_pushes;
         let selected: Vec<&HostName> = returning
             .iter()
             .filter(|name| self.request.selects(name) && (has_work(name) || is_unfinished(*name)))

@@ -204,14 +204,39 @@ fn prune(host: &mut FakeHost, orphans: &[&str]) -> bool {
 }
 
 #[test]
-fn host_prunes_only_if_the_release_shows_all_orphans() {
+fn host_prunes_only_the_orphans_that_the_release_shows() {
     let mut host = applied_host(false);
     host.publish_to(OWN, &body_with_issue("one", "issue"));
     host.tick();
     assert!(prune(&mut host, &["file[/other]"]));
-    assert!(matches!(host.report().progress, Progress::Failed(reason) if reason.contains("file[/issue]")));
+    assert_eq!(host.report().progress, Progress::Applied);
     assert!(!prune(&mut host, &["file[/issue]"]));
     assert_eq!(host.report().progress, Progress::Applied);
+}
+
+/// Returns a body with a file of keys.
+fn body_with_key(motd: &str) -> BundleBody<Catalog> {
+    let json = serde_json::to_string(&body_with_issue(motd, "ssh-ed25519 AAAA").catalog).unwrap();
+    BundleBody {
+        catalog: serde_json::from_str(&json.replace("/issue", "/authorized_keys")).unwrap(),
+        ..body(motd, false)
+    }
+}
+
+#[test]
+fn release_revokes_access_unless_a_push_gave_it() {
+    let mut host = applied_host(false);
+    let keys = host.root.path().join("web/authorized_keys");
+    host.publish_to(OWN, &body_with_key("one"));
+    host.tick();
+    assert!(keys.exists());
+    host.publish("two");
+    host.tick();
+    assert!(!keys.exists());
+
+    push_catalog(&host, "user@laptop", &body_with_key("two").catalog);
+    host.check_drift();
+    assert!(matches!(host.report().progress, Progress::Pushed(_)) && keys.exists());
 }
 
 #[test]

@@ -302,17 +302,11 @@ impl<'r> FakeFleet<'r> {
 
         let id = |file: &String| format!("file[/etc/{file}]").parse().unwrap();
         let listed: Option<Vec<Mark>> = row.prunes.map(|list| reader.decode(list, ObjectKind::ORPHANS).unwrap());
-        let is_refused = listed.is_some_and(|listed| {
-            host.orphans
-                .iter()
-                .any(|file| !listed.contains(&resource_mark(&id(file), &name(index))))
-        });
-        let (report, fails) = (&mut host.report, self.fails || is_refused);
+        let (report, fails) = (&mut host.report, self.fails);
         report.pruned = row.prunes.filter(|_| !fails);
-        let pruned = report
-            .pruned
-            .map(|_| std::mem::take(&mut host.orphans))
-            .unwrap_or_default();
+        let listed = listed.filter(|_| !fails).unwrap_or_default();
+        let is_listed = |file: &String| listed.contains(&resource_mark(&id(file), &name(index)));
+        let pruned = host.orphans.extract_if(.., is_listed).collect();
 
         let orphans = host.orphans.iter().map(|file| PlannedOrphan {
             id: id(file),

@@ -462,12 +462,7 @@ impl History<'_> {
             })
         };
         if has_leaver(self) {
-            // A further orphan needs `--prune` again.
-            self.publish_to_all(
-                ["x", "y"]
-                    .iter()
-                    .any(|file| !self.main.files.contains_key(*file) && !self.leavers.contains(*file)),
-            )?;
+            self.publish_to_all(false)?;
         }
         require(!has_leaver(self), "a requested pruning stays", &self.leavers)
     }
