@@ -161,7 +161,7 @@ pub(super) const STORIES: &[Story] = &[
             ],
             Run("apply", 0, "service[teller]"),
             super::Step::Lacks("service[bystander]"),
-            Sh("grep -x 3 /run/teller.said; rm /etc/apt/sources.list.d/teller.list"),
+            Sh("grep -x 3 /run/teller.said; rm /etc/apt/sources.list.d/teller.list /var/cache/mesos-iac-package-lists"),
         ],
     ),
     (
@@ -199,7 +199,7 @@ pub(super) const STORIES: &[Story] = &[
         &[
             Sh(
                 "packages hello; backports; sed -i /NotAutomatic/d /srv/backports/Release
-            find /var/lib/apt /var/cache -exec touch -h -d '90 days ago' {} +",
+            find /var/lib/apt /var/cache/apt -exec touch -h -d '90 days ago' {} +",
             ),
             define![package("hello").latest()],
             Apply,
