@@ -326,6 +326,21 @@ fn allowed_finding_is_listed_with_its_reason() {
 }
 
 #[test]
+fn allowance_for_another_resource_hides_nothing() {
+    let cluster = cluster_with_files([("/etc/motd", "hello\r\n"), ("/etc/issue", "hello\r\n")])
+        .allow_for(&lint::CRLF_LINES, "file[/etc/motd]", "for a terminal of 1983")
+        .allow_for(&lint::CRLF_LINES, "file[/etc/isue]", "misspelled")
+        .build()
+        .unwrap();
+    let findings = findings(&cluster);
+    let found: Vec<_> = findings.found.iter().map(|finding| finding.lint.name).collect();
+    assert_eq!(
+        (findings.allowed.len(), found),
+        (1, vec!["crlf-lines", "unused-allowance"])
+    );
+}
+
+#[test]
 fn lint_allowed_on_one_host_still_checks_others() {
     let role = by_hand().file("/etc/motd", "hello\r\n");
     let cluster = Cluster::new("lab")

@@ -461,25 +461,14 @@ impl ClusterBuilder {
     /// ```
     #[track_caller]
     pub fn allow(mut self, lint: &'static Lint, reason: impl Into<String>) -> Self {
-        let (reason, at) = (reason.into(), Location::caller());
-        self.allowed.push(Allowance {
-            lint,
-            reason,
-            at,
-            resource: None,
-        });
+        self.allowed.push(Allowance::new(lint, None, reason));
         self
     }
 
     /// Disables a lint for one resource, such as `file[/etc/motd]`, on all hosts; see [`allow`](Self::allow).
     #[track_caller]
     pub fn allow_for(mut self, lint: &'static Lint, resource: impl Into<String>, reason: impl Into<String>) -> Self {
-        self.allowed.push(Allowance {
-            lint,
-            reason: reason.into(),
-            at: Location::caller(),
-            resource: Some(resource.into()),
-        });
+        self.allowed.push(Allowance::new(lint, Some(resource.into()), reason));
         self
     }
 

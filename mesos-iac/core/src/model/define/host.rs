@@ -352,13 +352,7 @@ impl Host {
     /// Disables a lint on this host, with a reason; see [`ClusterBuilder::allow`](crate::model::ClusterBuilder::allow).
     #[track_caller]
     pub fn allow(mut self, lint: &'static Lint, reason: impl Into<String>) -> Self {
-        let (reason, at) = (reason.into(), Location::caller());
-        self.allowed.push(Allowance {
-            lint,
-            reason,
-            at,
-            resource: None,
-        });
+        self.allowed.push(Allowance::new(lint, None, reason));
         self
     }
 
@@ -753,15 +747,9 @@ impl Hosts {
     /// Disables a lint on each host; see [`Host::allow`].
     #[track_caller]
     pub fn allow(mut self, lint: &'static Lint, reason: impl Into<String>) -> Self {
-        let (reason, at) = (reason.into(), Location::caller());
+        let allowance = Allowance::new(lint, None, reason);
         for host in &mut self.hosts {
-            let (reason, at) = (reason.clone(), at.clone());
-            host.allowed.push(Allowance {
-                lint,
-                reason,
-                at,
-                resource: None,
-            });
+            host.allowed.push(allowance.clone());
         }
         self
     }

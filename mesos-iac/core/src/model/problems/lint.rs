@@ -118,3 +118,15 @@ pub struct Allowance {
     /// ID of the only resource for which the lint is disabled.
     pub(crate) resource: Option<String>,
 }
+
+impl Allowance {
+    #[track_caller]
+    pub(crate) fn new(lint: &'static Lint, resource: Option<String>, reason: impl Into<String>) -> Self {
+        Self {
+            lint,
+            reason: reason.into(),
+            at: Location::caller(),
+            resource,
+        }
+    }
+}
