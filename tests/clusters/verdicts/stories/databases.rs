@@ -320,6 +320,26 @@ pub(super) const NEWEST: &[Story] = &[
             Sh("not my 'USE own'; not my 'SHOW GRANTS FOR own@localhost'"),
         ],
     ),
+    (
+        "mysql_sessions_end_with_the_last_login",
+        &[
+            define![
+                mysql_user("clerk").password(&password()),
+                mysql_user("clerk").host("10.0.0.1").password(&password())
+            ],
+            Apply,
+            Sh(
+                "systemd-run -qu session -E MYSQL_PWD=hunter2 mysql -u clerk -e 'SELECT SLEEP(600)'
+            until my 'SHOW PROCESSLIST' | grep 'clerk.*SLEEP'; do systemctl is-active session; sleep 0.1; done",
+            ),
+            NOTHING,
+            Apply,
+            Sh(
+                "not env MYSQL_PWD=hunter2 mysql -u clerk -e 'SELECT 1'; not mysql -u clerk -e 'SELECT 1'
+            timeout 9 sh -c 'while systemctl is-active session; do sleep 0.1; done'",
+            ),
+        ],
+    ),
     ("new_postgres_names_default_privilege", DEFAULT_PRIVILEGE),
     ("new_postgres_extension_follows_schema", EXTENSION_IN_SCHEMA),
     ("new_postgres_error_has_detail", USER_WITH_PRIVILEGE),

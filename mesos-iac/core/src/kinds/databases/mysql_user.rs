@@ -162,8 +162,8 @@ impl Pruning for MysqlUser {
         }
 
         let login = match self.server.account_rows(system)?.has(&["plugin", NATIVE_PLUGIN]) {
-            true => format!("{NATIVE_PLUGIN} AS '{IMPOSSIBLE_HASH}'"),
-            false => format!("{SHA2_PLUGIN} BY RANDOM PASSWORD"),
+            true => format!("{NATIVE_PLUGIN} AS '{IMPOSSIBLE_NATIVE_HASH}'"),
+            false => format!("{SHA2_PLUGIN} AS '{IMPOSSIBLE_SHA2_HASH}'"),
         };
         let account = Mysql::quote_account(&self.name, &self.host);
         self.server
@@ -197,10 +197,10 @@ impl Converge for MysqlUser {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let rows = self.server.account_rows(system)?;
         if self.ends_login {
-            let ended = hex(format!("*{}", "0".repeat(40)).as_bytes());
+            let ended = [IMPOSSIBLE_NATIVE_HASH, IMPOSSIBLE_SHA2_HASH].map(|hash| hex(hash.as_bytes()));
             let logs_in = rows
                 .find_first(&["user", &self.name, &self.host])
-                .is_some_and(|[_, stored]| !stored.eq_ignore_ascii_case(&ended));
+                .is_some_and(|[_, stored]| !ended.iter().any(|hash| hash.eq_ignore_ascii_case(stored)));
             let mut diff = Diff::new();
             diff.compare("login", Some(logs_in), Some(false));
             return Ok(diff.into());
@@ -332,8 +332,12 @@ fn decode_hex(digits: &str) -> Option<Vec<u8>> {
     (0..digits.len()).step_by(2).map(byte).collect()
 }
 
-/// The hash of no password.
-const IMPOSSIBLE_HASH: &str = "*0000000000000000000000000000000000000000";
+/// The hashes of no password, for both plugins.
+const IMPOSSIBLE_NATIVE_HASH: &str = "*0000000000000000000000000000000000000000";
+const IMPOSSIBLE_SHA2_HASH: &str = "$A$005$000000000000000000000000000000000000000000000000000000000000000";
+
+/// Start of the message of `KILL` for a session that has ended by itself.
+const UNKNOWN_SESSION: &str = "ERROR 1094";
 
 impl MysqlUser {
     /// Ends the sessions of an account that has lost its login, because they keep their privileges. The server does not
@@ -343,13 +347,19 @@ impl MysqlUser {
         let sql = format!(
             "SELECT 'session', id FROM information_schema.processlist WHERE user = BINARY {name} AND id <> CONNECTION_ID() \
              AND NOT EXISTS (SELECT 1 FROM mysql.user WHERE User = {name} AND Host <> {host} \
-             AND authentication_string <> '{IMPOSSIBLE_HASH}');"
+             AND authentication_string NOT IN ('{IMPOSSIBLE_NATIVE_HASH}', '{IMPOSSIBLE_SHA2_HASH}'));"
         );
 
         let client = self.server.client(system)?;
         for [id] in client.query(system, &sql)?.find_all(&["session"]) {
-            // The session may have ended by itself.
-            client.execute(system, &[format!("KILL {id}")]).ok();
+            if let Err(error) = client.execute(system, &[format!("KILL {id}")])
+                && !error.to_string().contains(UNKNOWN_SESSION)
+            {
+                return Err(Error::message(format!(
+                    "cannot end the session {id} of `{}`: {error}; end it with `KILL`",
+                    self.key
+                )));
+            }
         }
         Ok(())
     }
