@@ -8,6 +8,7 @@ use crate::state::originals::{Originals, describe_copy};
 use crate::words::{AbsPath, ResourceId};
 use std::collections::HashSet;
 use std::path::Path;
+use std::time::SystemTime;
 
 /// Properties whose change leaves the content alone.
 pub(super) const ATTRIBUTES: [&str; 3] = ["mode", "owner", "group"];
@@ -19,12 +20,15 @@ pub(super) struct OriginalsIndex {
     written: Option<WrittenFiles>,
     /// Files to which this run has only added lines, although they have content without a copy.
     uncopied: HashSet<AbsPath>,
+    last_run: Option<SystemTime>,
 }
 
 impl OriginalsIndex {
     pub(super) fn of(state: &Path) -> Self {
+        let copies = Originals::of(state);
         Self {
-            copies: Originals::of(state),
+            last_run: copies.read_end_of_last_run(),
+            copies,
             written: None,
             uncopied: HashSet::new(),
         }
@@ -40,6 +44,13 @@ impl OriginalsIndex {
         let versions = self.written().0.get(path)?;
         let is_kept = versions.kept.as_ref() == Some(digest);
         Some(versions.is_declared(digest) || is_kept && (has_copy || versions.declared[0].is_some()))
+    }
+
+    /// Returns whether a file was modified after the last run, which then cannot have written its content.
+    fn is_newer_than_last_run(&self, path: &AbsPath, system: &dyn System) -> bool {
+        let file = system.open_file(path).ok().flatten();
+        let modified = file.and_then(|file| file.metadata().ok()?.modified().ok());
+        self.last_run.is_some() && modified > self.last_run
     }
 
     fn copy(&mut self, path: &AbsPath, digest: Sha256Digest, system: &dyn System) -> Result<String, String> {
@@ -114,7 +125,9 @@ impl Run<'_, '_> {
                 .originals
                 .as_mut()
                 .and_then(|originals| originals.is_safe(&real, &digest));
-            let is_safe = is_safe.unwrap_or_else(|| is_own(self, [&path, &real]));
+            let is_edited = |originals: &OriginalsIndex| originals.is_newer_than_last_run(&real, self.system);
+            let is_safe =
+                is_safe.unwrap_or_else(|| is_own(self, [&path, &real]) && !self.originals.iter().any(is_edited));
             let Some(originals) = self.originals.as_mut().filter(|_| !is_safe) else {
                 continue;
             };

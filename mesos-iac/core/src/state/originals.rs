@@ -27,6 +27,12 @@ impl Originals {
         }
     }
 
+    /// Returns when a run has last stored the ledger.
+    pub(crate) fn read_end_of_last_run(&self) -> Option<SystemTime> {
+        let ledger = self.directory.with_file_name(super::store::LEDGER_FILE);
+        fs::metadata(ledger).ok()?.modified().ok()
+    }
+
     fn first_copy_of(&self, path: &AbsPath) -> PathBuf {
         self.directory.join(path.as_str().trim_start_matches('/'))
     }

@@ -1,7 +1,7 @@
 //! Bytes that no run wrote.
 
 use super::Step::{Apply, Run, Sh};
-use super::{NOTHING, PRUNE, Story};
+use super::{NOTHING, PRUNE, Story, password};
 use mesos_iac::prelude::*;
 
 pub(super) const STORIES: &[Story] = &[
@@ -25,6 +25,15 @@ pub(super) const STORIES: &[Story] = &[
         NOTHING,
         PRUNE,
         Sh("grep orders /srv/shop.db; test ! -e /srv/shop.conf; grep -r by-hand /var/lib/mesos-iac/originals"),
+    ]),
+    ("edit_of_a_secret_file_needs_no_digest", &[
+        define![file("/srv/edited").content(password()), file("/srv/intact").content(password())],
+        Apply,
+        // 0.1 has recorded no digests.
+        Sh("rm /var/lib/mesos-iac/written-1.json; sleep 0.1; echo by-hand >>/srv/edited"),
+        define![file("/srv/edited").content("none"), file("/srv/intact").content("none")],
+        Apply,
+        Sh("cd /var/lib/mesos-iac/originals/srv; grep by-hand edited; test ! -e intact"),
     ]),
     ("jobs_of_a_crontab_are_kept", &[
         Sh("packages cron; echo '0 1 * * * old-job' | crontab -"),
