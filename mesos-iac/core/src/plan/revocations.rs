@@ -211,7 +211,7 @@ impl Revocation {
         let (role, grantor) = (self.dropped_role.as_ref()?, self.grantor.to_string());
         Some(format!(
             "the role {role} is no longer declared, but its programs may still need this access; declare the role \
-             again, revoke the access with `apply --prune`, or keep it with `forget {}`",
+             again, revoke the access with `--prune`, or keep it with `forget {}`",
             crate::words::shell::quote(&grantor)
         ))
     }

@@ -54,7 +54,7 @@ impl Ledger {
         (closes && !self.orphans(catalog).is_empty()).then(|| {
             format!(
                 "the role {role} is no longer declared, but its programs may still need a port that this change \
-                 closes; declare the role again, or close the port with `apply --prune`"
+                 closes; declare the role again, or close the port with `--prune`"
             )
         })
     }
