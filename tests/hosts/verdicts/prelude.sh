@@ -41,6 +41,24 @@ unit() {
 # usage: await_restarts UNIT COUNT
 await_restarts() { timeout 100 sh -c "until [ \$(systemctl show -P NRestarts $1) -ge $2 ]; do sleep 0.5; done"; }
 
+# Writes three releases to /srv/vN, and packs them into /srv/vN.tar. The second one does not start.
+releases() {
+    for n in 1 2 3; do
+        mkdir -p /srv/v$n/bin /srv/v$n/only-$n
+        echo $n | tee /srv/v$n/conf >/srv/v$n/only-$n/file
+        printf '#!/bin/sh\n[ %s != 2 ] && exec sleep 999%s\n' $n $n >/srv/v$n/bin/app
+        chmod 755 /srv/v$n/bin/app
+        tar -cf /srv/v$n.tar -C /srv/v$n .
+    done
+}
+
+# Succeeds if a service runs that release, and no previous one is left.
+# usage: runs SERVICE RELEASE
+runs() {
+    grep -qz "^999$2" "/proc/$(systemctl show -P MainPID "$1")/cmdline"
+    test -z "$(find /opt /usr/local /var/cache -name '*.mesos-iac*~')"
+}
+
 # usage: wheel NAME VERSION [METADATA-LINE...]
 wheel() {
     packages python3-venv

@@ -11,7 +11,7 @@ use crate::model::{Diff, Effect, Entry, LedgerRecord, Orphan, RefreshAction, Ref
 use crate::state::history::{Action, LogEntry, RecordedChange};
 use crate::state::{PathBefore, UndoAction, UndoRecord, UndoStep};
 use crate::words::{ResourceId, join_list};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::io::Write;
 
 /// The events of a run that decide about the saved files of services.
@@ -55,9 +55,14 @@ impl Fallbacks {
 
 impl Run<'_, '_> {
     /// Returns the running services that a change of `trigger` restarts or reloads, unless its last working state is
-    /// saved for them already.
-    pub(super) fn protected_services(&self, trigger: &ResourceId) -> BTreeSet<ResourceId> {
-        let is_running = |service: &Service| self.system.unit(&service.unit()).is_ok_and(|state| state.is_running());
+    /// saved for them already. `running` has the answers of systemd so far, by unit.
+    pub(super) fn protected_services(
+        &self,
+        trigger: &ResourceId,
+        running: &mut HashMap<String, bool>,
+    ) -> BTreeSet<ResourceId> {
+        let ask = |unit: &String| self.system.unit(unit).is_ok_and(|state| state.is_running());
+        let mut is_running = |service: &Service| *running.entry(service.unit()).or_insert_with_key(ask);
         let is_saved = |service| self.saved_for(service).any(|record| record.changed() == Some(trigger));
 
         let subscribers = self.subscribers.targets_of(trigger);
@@ -68,7 +73,7 @@ impl Run<'_, '_> {
 
         let targets = subscribers.iter().map(|(target, _)| *target).chain(readers);
         let services = targets.filter(|target| {
-            !self.options.keeps_failed && target.as_kind().is_some_and(is_running) && !is_saved(&target.id)
+            !self.options.keeps_failed && target.as_kind().is_some_and(&mut is_running) && !is_saved(&target.id)
         });
         services.map(|target| target.id.clone()).collect_tree()
     }
@@ -86,7 +91,7 @@ impl Run<'_, '_> {
         let records = self.store.undo.records().iter();
         let inside = records.filter(|record| record.steps.iter().filter_map(UndoStep::path).any(is_inside));
 
-        let mut services = self.protected_services(&orphan.id);
+        let mut services = self.protected_services(&orphan.id, &mut HashMap::new());
         services.extend(inside.flat_map(|record| record.services.iter().cloned()));
         services
     }
@@ -144,7 +149,7 @@ impl Run<'_, '_> {
                 continue;
             }
             entries.entry(id.clone()).or_insert_with(|| managed.clone());
-            steps.extend(record.steps.iter().filter(|step| step.path().is_some()).cloned());
+            steps.extend(record.steps.iter().filter(|step| step.restores_files()).cloned());
         }
         if entries.is_empty() {
             return failure;

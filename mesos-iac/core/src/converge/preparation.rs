@@ -10,7 +10,7 @@ use crate::plan::call_kind_catching_panics;
 use crate::sort::OrderBy as _;
 use crate::state::{Armed, UndoAction, UndoRecord, UndoStep};
 use crate::words::ResourceId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 /// Size of the undo log, in base64, beyond which only changes that may lock out are saved.
 const MAX_LOG_BYTES: usize = 256 << 20;
@@ -96,7 +96,7 @@ impl<'c> Run<'c, '_> {
     }
 
     fn add_change(
-        &self,
+        &mut self,
         batch: &mut Batch,
         id: &ResourceId,
         resource: &dyn Resource,
@@ -126,6 +126,9 @@ impl<'c> Run<'c, '_> {
                 Err(_) => {}
             }
         }
+        if record.is_needed(false) {
+            record.steps.extend(self.keep_release(resource, diff));
+        }
         if record.is_unconfirmed && disables_sshd(&record.steps, diff, self.values.catalog, self.system) {
             batch.error = Some(format!(
                 "cannot disable {id}: no boot would start sshd; if you intend that, add `--allow-lockout`"
@@ -136,7 +139,7 @@ impl<'c> Run<'c, '_> {
                 .steps
                 .extend(self.logins.declared_by(resource).and_then(refer_to_saved_account));
         }
-        if !record.steps.iter().any(|step| step.path().is_some()) {
+        if !record.steps.iter().any(UndoStep::restores_files) {
             record.services.clear();
         }
         batch.size += record.steps.iter().map(UndoStep::size).sum::<usize>();
@@ -156,15 +159,10 @@ impl<'c> Run<'c, '_> {
         if changes.is_empty() {
             return changes;
         }
-        let mut batch = self.begin_batch();
+        let (mut batch, mut running) = (self.begin_batch(), HashMap::new());
         for Change { entry, diff, .. } in &changes {
-            self.add_change(
-                &mut batch,
-                &entry.id,
-                &*entry.resource,
-                diff,
-                self.protected_services(&entry.id),
-            );
+            let services = self.protected_services(&entry.id, &mut running);
+            self.add_change(&mut batch, &entry.id, &*entry.resource, diff, services);
         }
 
         if let Err(reason) = self.save_batch(batch) {

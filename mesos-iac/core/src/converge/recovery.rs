@@ -91,6 +91,7 @@ impl Run<'_, '_> {
     fn load_undo_log(&mut self) {
         let mut log = std::mem::take(&mut self.store.undo);
         let damage = log.load(self.store.ledger()).err();
+        self.releases = super::releases::list_releases(&log);
         let notes = if log.is_armed() {
             self.set_phase("reverting an unconfirmed run");
             self.system.enclose();

@@ -4,7 +4,7 @@ use super::login_account::restore_account;
 use super::originals::ATTRIBUTES;
 use crate::collect::CollectTree as _;
 use crate::model::{
-    AfterFailure, Change, Converge, Diff, Effect, Error, FileWrite, LedgerRecord, OwnedResource, PathAttributes,
+    AfterFailure, Change, Check, Converge, Diff, Effect, Error, FileWrite, LedgerRecord, OwnedResource, PathAttributes,
     PathEntry, PathKind, RefreshAction, RefreshCause, Resource, Result, System, SystemError, Timing, UnitAction,
 };
 use crate::plan::call_kind_catching_panics;
@@ -349,6 +349,9 @@ impl Rollback<'_> {
         for (path, before) in paths.iter().rev() {
             self.restore_path_and_report(path, before);
         }
+        for step in steps.iter().rev() {
+            self.restore_release_and_report(step);
+        }
         if self.needs_unit_reload {
             let result = self.system.reload_units().map(|()| false);
             self.needs_unit_reload = result.is_err();
@@ -400,6 +403,23 @@ impl Rollback<'_> {
         // Any restored file may be one of those files, so the units must be reloaded.
         let affects_units = self.is_boot || path.as_str().starts_with("/etc/systemd/system/");
         self.needs_unit_reload |= self.record_result((RESTORED, "restore"), path.as_str(), result) && affects_units;
+    }
+
+    fn restore_release_and_report(&mut self, step: &UndoStep) {
+        let (name, result) = match step {
+            UndoStep::Release(path) => (path.to_string(), self.system.restore_release(path).map_err(Error::from)),
+            UndoStep::Apply(previous) => {
+                let behavior = previous.behavior();
+                let result = call_kind_catching_panics("apply", || match behavior.check(self.system)? {
+                    Check::NoChange => Ok(false),
+                    Check::Change(diff) => behavior.apply(self.system, &diff).map(|()| true),
+                });
+                (previous.id().map(|id| id.to_string()).unwrap_or_default(), result)
+            }
+            _ => return,
+        };
+        // A release may contain units.
+        self.needs_unit_reload |= self.record_result((RESTORED, "restore"), &name, result);
     }
 
     fn stop_unit_and_report(&mut self, name: &str) {

@@ -32,6 +32,10 @@ pub enum UndoStep {
         /// The type of refresh.
         action: RefreshAction,
     },
+    /// A file, or the directory of an archive, whose previous release lies beside it.
+    Release(AbsPath),
+    /// A resource that brings back a previous release.
+    Apply(Box<dyn Resource>),
     /// The lines of an account database, such as `/etc/group`, that concern a login.
     Account {
         /// The database.
@@ -89,6 +93,11 @@ impl UndoStep {
             Self::Path { path, .. } => Some(path),
             _ => None,
         }
+    }
+
+    /// Returns whether the step restores anything that a service reads.
+    pub(crate) const fn restores_files(&self) -> bool {
+        matches!(self, Self::Path { .. } | Self::Release(_) | Self::Apply(_))
     }
 
     /// Returns the size of the saved content.

@@ -21,6 +21,7 @@ mod neighbors;
 mod network;
 mod options;
 pub(crate) mod prunable;
+mod releases;
 mod removals;
 mod revocations;
 mod secrets;
@@ -78,6 +79,7 @@ pub(crate) const GROUPS: &[(&str, &[Story])] = &[
     ("existing_data", existing_data::STORIES),
     ("revocations", revocations::STORIES),
     ("followers", followers::STORIES),
+    ("releases", releases::STORIES),
     ("survivors", survivors::STORIES),
     ("secrets", secrets::STORIES),
 ];

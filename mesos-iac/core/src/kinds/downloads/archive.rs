@@ -48,8 +48,7 @@ pub struct Archive {
 ///
 /// The file `.mesos-iac-archive` in the directory records the digest of the unpacked archive. As long as that record is
 /// up to date, runs do not check the unpacked files, and the archive itself may be deleted. The directory is kept if
-/// the run is reverted or the resource is removed from the definition. Sandboxes do not unpack archives, and report the
-/// result as unknown.
+/// the resource is removed from the definition. Sandboxes do not unpack archives, and report the result as unknown.
 #[derive(Debug, Clone, Builder)]
 #[must_use = "a declaration has no effect until it is passed to `cx.add`"]
 #[builder(archive, standalone)]
@@ -219,6 +218,10 @@ impl Converge for Archive {
         true
     }
 
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
+    }
+
     fn verification(&self) -> Option<&dyn Verification> {
         Some(self)
     }
@@ -244,6 +247,12 @@ impl Converge for Archive {
 
     fn prediction(&self) -> Option<&dyn Prediction> {
         Some(self)
+    }
+}
+
+impl Revert for Archive {
+    fn release_paths(&self, _: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
+        Ok(self.makes(diff).into_iter().cloned().collect())
     }
 }
 

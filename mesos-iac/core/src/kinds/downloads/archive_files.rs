@@ -249,6 +249,10 @@ impl Converge for ArchiveFiles {
         true
     }
 
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
+    }
+
     fn completed(&self, paths: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let mut completed = self.clone();
         completed
@@ -277,6 +281,19 @@ impl Converge for ArchiveFiles {
 
     fn compilation(&self) -> Option<&dyn Compilation> {
         Some(self)
+    }
+}
+
+impl Revert for ArchiveFiles {
+    fn release_paths(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
+        let old_tree = self.read_unpacked_tree(system).ok().filter(|_| diff.has("archive"));
+        let Some(old_tree) = old_tree else {
+            return Ok(Vec::new());
+        };
+
+        let files = old_tree.items.iter().filter(|item| matches!(item.node, Node::Copy(_)));
+        let copies = files.map(|item| Ok(self.to.join(&item.name)?));
+        copies.chain([self.cache_directory()]).collect()
     }
 }
 

@@ -164,6 +164,10 @@ macro_rules! download_methods {
             true
         }
 
+        fn revert(&self) -> Option<&dyn Revert> {
+            Some(self)
+        }
+
         fn inverse(&self) -> Option<Box<dyn Resource>> {
             Some(Box::new($crate::kinds::File::absent_at(self.path.clone())))
         }
@@ -242,6 +246,14 @@ impl Converge for Download {
 }
 
 download_hooks!(Download);
+
+impl Revert for Download {
+    fn release_paths(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
+        Ok(Vec::from_iter(
+            self.makes(diff).map(|path| system.resolve(path)).transpose()?,
+        ))
+    }
+}
 
 /// Compares a downloaded file with its desired state. Calls `compare_content` to compare the content, and passes `true`
 /// if the file exists.

@@ -498,6 +498,11 @@ impl GitCheckout {
             (Revision::Tag(name), _) => (format!("refs/tags/{name}"), format!("refs/tags/{name}")),
             (Revision::Reference(name), _) => (name.clone(), "refs/mesos-iac/reference".to_owned()),
             _ => {
+                // The return to an earlier commit must not need the server.
+                let find_objects = ["rev-list", "--quiet", "--objects", &target.commit, "--not", "--all"];
+                if self.run_git(system, &find_objects).is_ok() {
+                    return self.run_git(system, &["update-ref", FETCHED_REFERENCE, &target.commit]);
+                }
                 if fetch(depth.as_deref(), &[&format!("+{}:{FETCHED_REFERENCE}", target.commit)]).is_ok() {
                     return Ok(());
                 }
@@ -677,6 +682,21 @@ impl GitCheckout {
     }
 }
 
+impl Revert for GitCheckout {
+    fn previous(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Option<Box<dyn Resource>>> {
+        let Some(head) = self.head(system)?.filter(|_| diff.has("commit")) else {
+            return Ok(None);
+        };
+        let mut previous = self.clone();
+        previous.revision = Revision::Commit(head.commit);
+        previous.options.verifies_signature = false;
+        // A revert may lack the secrets.
+        previous.options.ssh_key = None;
+        previous.tool.variables.remove("MESOS_IAC_TOKEN");
+        Ok(Some(Box::new(previous)))
+    }
+}
+
 fn add_owner_hint(error: Error) -> Error {
     match error.to_string() {
         text if text.contains("safe.directory") => Error::message(format!(
@@ -845,6 +865,10 @@ impl Converge for GitCheckout {
 
     fn lasts(&self) -> bool {
         true
+    }
+
+    fn revert(&self) -> Option<&dyn Revert> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

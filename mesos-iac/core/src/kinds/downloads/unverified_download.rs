@@ -128,6 +128,21 @@ fn last_modified(headers: &str) -> Option<String> {
     }
 }
 
+impl Revert for UnverifiedDownload {
+    fn paths(&self, _: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
+        Ok(vec![record_path(self)?])
+    }
+
+    fn release_paths(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
+        let path = is_outdated(diff).then(|| system.resolve(&self.path));
+        Ok(Vec::from_iter(path.transpose()?))
+    }
+}
+
+fn is_outdated(diff: &Diff) -> bool {
+    diff.has("source") || diff.has("modified")
+}
+
 impl Converge for UnverifiedDownload {
     merge_method!({
         path: equal, url: equal, follows_server: equal, attributes: attributes,
@@ -151,7 +166,7 @@ impl Converge for UnverifiedDownload {
     }
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
-        if diff.has("source") || diff.has("modified") {
+        if is_outdated(diff) {
             system.fetch_unverified(&self.path, &self.url, &self.attributes)?;
             return write_record(self, &self.url, system);
         }

@@ -3,7 +3,7 @@
 use crate::kinds::prelude::*;
 use sha2::{Digest as _, Sha256};
 
-fn record_path(resource: &dyn Resource) -> Result<AbsPath> {
+pub(in crate::kinds) fn record_path(resource: &dyn Resource) -> Result<AbsPath> {
     let name = hex(&Sha256::digest(resource.id()?.to_string())[..16]);
     Ok(AbsPath::new(format!("/var/lib/mesos-iac/records/{name}"))?)
 }

@@ -994,6 +994,19 @@ pub trait System: ReadSystem {
         Ok(())
     }
 
+    /// Keeps a file, or the directory of an archive, beside its path when the next change replaces it. Returns whether
+    /// there is such a release.
+    #[doc(hidden)]
+    fn keep_release(&self, _path: &AbsPath) -> Result<bool> {
+        Ok(false)
+    }
+
+    /// Brings back what [`System::keep_release`] has kept. Returns whether there was anything.
+    #[doc(hidden)]
+    fn restore_release(&self, _path: &AbsPath) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Sets the name of the current run. Where supported, the run's commands start in a cgroup with this name, so that
     /// a later run can find leftover processes. If setting up the cgroup fails, [`System::notes`] reports it.
     fn announce_run(&self, run: &str) {

@@ -606,6 +606,16 @@ impl System for LocalSystem {
         copied.map_err(|error| SystemError::Other(error.to_string()))
     }
 
+    fn keep_release(&self, path: &AbsPath) -> Result<bool> {
+        super::previous::keep(&self.single_files, path)
+    }
+
+    fn restore_release(&self, path: &AbsPath) -> Result<bool> {
+        super::previous::restore(&self.single_files, path, &|path, file| {
+            self.copy_to_originals(path, file)
+        })
+    }
+
     fn set_attributes(&self, path: &AbsPath, attributes: &PathAttributes) -> Result<()> {
         self.files.set_attributes(path, attributes)
     }

@@ -40,6 +40,7 @@ mod local_system;
 mod package_manager;
 #[cfg(test)]
 pub(crate) mod prerequisites;
+mod previous;
 mod process;
 mod proxies;
 mod reading;

@@ -1,0 +1,112 @@
+//! Services whose new release does not start.
+
+use super::Step::{Apply, Run, Sh};
+use super::Story;
+use mesos_iac::prelude::*;
+
+/// Returns the unit of the service `name`, which runs the script `program`.
+fn runner(name: &str, program: &str) -> mesos_iac::UnitFileBuilder {
+    unit_file(format!("{name}.service")).exec_start([program])
+}
+
+fn packed(name: &str, version: u32) -> mesos_iac::kinds::ArchiveBuilder {
+    archive(format!("/opt/{name}"))
+        .from(format!("/srv/v{version}.tar"))
+        .without_digest()
+}
+
+fn shared(version: u32) -> mesos_iac::kinds::ArchiveFilesBuilder {
+    archive_files("tool")
+        .from(format!("/srv/v{version}.tar"))
+        .without_digest()
+        .only(["bin/app"])
+        .to("/usr/local")
+}
+
+fn fetched(version: u32) -> impl Declare {
+    download("/usr/local/bin/single")
+        .url(format!("http://127.0.0.1:8004/v{version}/bin/app"))
+        .mode(0o755)
+        .without_digest()
+}
+
+fn cloned(version: u32) -> impl Declare {
+    git_checkout("/srv/code", "file:///srv/origin")
+        .tag(format!("v{version}"))
+        .depth(1)
+}
+
+pub(super) const STORIES: &[Story] = &[
+    ("broken_archive_gives_way_to_the_last_one", &[
+        Sh("releases"),
+        define![packed("app", 1), runner("app", "/opt/app/bin/app"), service("app").running()],
+        Apply,
+        Sh("cd /opt/app; chown -R www-data bin only-1; echo photo >only-1/upload; echo edited >conf; mkdir data; echo row >data/db"),
+        define![packed("app", 2), runner("app", "/opt/app/bin/app"), service("app").running()],
+        Run("apply", 4, "restored archive[/opt/app]"),
+        Sh("runs app 1; cd /opt/app; grep photo only-1/upload; grep edited conf; grep row data/db; test ! -e only-2
+            test $(stat -c %U bin bin/app only-1/file | uniq) = www-data"),
+        Run("apply", 4, "restored archive[/opt/app]"),
+        define![packed("app", 3), runner("app", "/opt/app/bin/app"), service("app").running()],
+        Apply,
+        Sh("runs app 3; cd /opt/app; grep photo only-1/upload; grep row data/db; test ! -e only-1/file
+            grep -r edited /var/lib/mesos-iac/originals"),
+    ]),
+    ("archive_without_a_list_returns", &[
+        Sh("releases"),
+        define![packed("old", 1), runner("old", "/opt/old/bin/app"), service("old").running()],
+        Apply,
+        // 0.1 has written no list.
+        Sh("cd /opt/old; rm .mesos-iac-archive-entries; sleep 0.1; mkdir data; echo row >data/db"),
+        define![packed("old", 2), runner("old", "/opt/old/bin/app"), service("old").running()],
+        Run("apply", 4, "restored archive[/opt/old]"),
+        Sh("runs old 1; grep row /opt/old/data/db"),
+        define![packed("old", 3), runner("old", "/opt/old/bin/app"), service("old").running()],
+        Apply,
+        Sh("runs old 3; grep row /opt/old/data/db; test ! -e /opt/old/only-1"),
+    ]),
+    ("broken_archive_stays_on_request", &[
+        Sh("releases"),
+        define![packed("kept", 1), runner("kept", "/opt/kept/bin/app"), service("kept").running()],
+        Apply,
+        define![packed("kept", 2), runner("kept", "/opt/kept/bin/app"), service("kept").running()],
+        Run("apply --keep-failed", 4, "kept"),
+        Sh("test -e /opt/kept/only-2"),
+    ]),
+    ("broken_files_of_an_archive_give_way", &[
+        Sh("releases"),
+        define![shared(1), runner("tool", "/usr/local/bin/app"), service("tool").running()],
+        Apply,
+        define![shared(2), runner("tool", "/usr/local/bin/app"), service("tool").running()],
+        Run("apply", 4, "restored archive-files[tool]"),
+        Sh("runs tool 1"),
+        define![shared(3), runner("tool", "/usr/local/bin/app"), service("tool").running()],
+        Apply,
+        Sh("runs tool 3; test ! -e /var/lib/mesos-iac/originals/usr"),
+    ]),
+    ("broken_download_gives_way", &[
+        Sh("releases; packages curl python3; systemd-run -q python3 -m http.server --bind 127.0.0.1 --directory /srv 8004
+            timeout 20 sh -c 'until curl -s http://127.0.0.1:8004/; do sleep 0.1; done'"),
+        define![fetched(1), runner("single", "/usr/local/bin/single"), service("single").running()],
+        Apply,
+        define![fetched(2), runner("single", "/usr/local/bin/single"), service("single").running()],
+        Run("apply", 4, "so the service runs"),
+        Sh("runs single 1"),
+        Run("apply", 4, "so the service runs"),
+        define![fetched(3), runner("single", "/usr/local/bin/single"), service("single").running()],
+        Apply,
+        Sh("runs single 3"),
+    ]),
+    ("broken_commit_gives_way", &[
+        Sh("releases; repository /srv/origin main
+            for n in 1 2 3; do cp -r /srv/v$n/bin /srv/origin; git -C /srv/origin add .; commit /srv/origin; git -C /srv/origin tag v$n; done"),
+        define![cloned(1), runner("code", "/srv/code/bin/app"), service("code").running()],
+        Apply,
+        define![cloned(2), runner("code", "/srv/code/bin/app"), service("code").running()],
+        Run("apply", 4, "restored git-checkout[/srv/code]"),
+        Sh("runs code 1"),
+        define![cloned(3), runner("code", "/srv/code/bin/app"), service("code").running()],
+        Apply,
+        Sh("runs code 3"),
+    ]),
+];
