@@ -3,5 +3,6 @@
 mod automatic_dependencies;
 pub(crate) mod catalogs;
 mod conflicts;
+mod followers;
 mod links;
 mod ordering;

@@ -1,7 +1,7 @@
 //! Adds the triggers that running services need without saying so.
 
 use crate::kinds::{Directory, Edit, File, Package, Service};
-use crate::model::hooks::Prediction;
+use crate::model::hooks::{Compilation, Prediction};
 use crate::model::{
     AfterFailure, Effect, Effects, Entry, Kind as _, RefreshAction, Subscription, Timing, UnitSettings, unit_template,
 };
@@ -27,6 +27,14 @@ pub(super) fn add_triggers(entries: &mut [Entry], effects: &[Effects]) {
         return;
     }
 
+    let list_installed = |entry: &Entry| {
+        entry
+            .resource
+            .behavior()
+            .compilation()
+            .map(Compilation::installed_paths)
+    };
+    let installed: Vec<_> = entries.iter().map(list_installed).collect();
     let mut sources = Sources {
         entries,
         writers: BTreeMap::new(),
@@ -51,6 +59,9 @@ pub(super) fn add_triggers(entries: &mut [Entry], effects: &[Effects]) {
                 let (Effect::Path(path) | Effect::FilePart(path, _)) = effect else {
                     continue;
                 };
+                sources.writers.entry(path.as_str()).or_default().push(index);
+            }
+            for path in installed[index].iter().flatten() {
                 sources.writers.entry(path.as_str()).or_default().push(index);
             }
         }

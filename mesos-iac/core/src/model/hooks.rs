@@ -34,6 +34,12 @@ pub trait Compilation {
         false
     }
 
+    /// Returns the files and trees in which the resource installs programs, although it does not own them. A service that
+    /// runs from there follows the resource.
+    fn installed_paths(&self) -> Vec<AbsPath> {
+        Vec::new()
+    }
+
     /// Returns the mode that the resource gives to its path.
     fn mode(&self) -> Option<Mode> {
         None

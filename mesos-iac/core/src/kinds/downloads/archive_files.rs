@@ -1,4 +1,5 @@
 use super::archive::{reject_digest_conflict, require_source_digest, source_digest, unzip_package};
+use crate::kinds::files::exclusive::reject_shared_archive_directory;
 use crate::kinds::files::existing_entry::create_parents;
 use crate::kinds::files::tree::{self, ExistingEntryPolicy, Node, Tree, TreeOptions, is_within, tree_methods};
 use crate::kinds::prelude::*;
@@ -298,6 +299,14 @@ impl Revert for ArchiveFiles {
 }
 
 impl Compilation for ArchiveFiles {
+    fn installed_paths(&self) -> Vec<AbsPath> {
+        // In a directory such as `/opt`, most programs come from elsewhere.
+        let has_programs = self.to.file_name().ends_with("bin") || reject_shared_archive_directory(&self.to).is_ok();
+        let whole = (self.only.is_empty() && has_programs).then(|| self.to.clone());
+        let selected = self.only.iter().filter_map(|path| self.to.join(path).ok());
+        selected.chain(whole).collect()
+    }
+
     fn mode_in_tree(&self, path: &AbsPath, is_directory: bool) -> Option<Mode> {
         // The directory has other files too, and existing directories keep their mode.
         let name = tree::relative_name(path, &self.to)?;

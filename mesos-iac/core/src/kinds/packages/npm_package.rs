@@ -138,6 +138,20 @@ fn is_exact_version(version: &str) -> bool {
     numbers.len() == 3 && numbers.iter().all(|number| number.parse::<u64>().is_ok()) && is_word(version, ".+-")
 }
 
+impl Compilation for NpmPackage {
+    fn installed_paths(&self) -> Vec<AbsPath> {
+        let (prefix, name) = (&self.prefix, &self.name);
+        let paths = match self.is_global {
+            true => vec![
+                format!("{prefix}/bin/{name}"),
+                format!("{prefix}/lib/node_modules/{name}"),
+            ],
+            false => vec![prefix.clone()],
+        };
+        paths.iter().filter_map(|path| AbsPath::new(path).ok()).collect()
+    }
+}
+
 impl Converge for NpmPackage {
     merge_method!({
         key: equal, name: equal, present: equal, prefix: equal, is_global: equal, source: equal, registry: equal,
@@ -236,6 +250,10 @@ impl Converge for NpmPackage {
         (absent.present, absent.version, absent.source) = (false, None, None);
         (absent.latest, absent.tool) = (false, self.tool.without_secrets());
         self.present.then(|| Box::new(absent) as _)
+    }
+
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
     }
 
     fn effects(&self) -> Effects {

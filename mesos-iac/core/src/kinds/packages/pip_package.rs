@@ -615,6 +615,10 @@ impl Converge for PipPackage {
         Some(self)
     }
 
+    fn compilation(&self) -> Option<&dyn Compilation> {
+        Some(self)
+    }
+
     fn effects(&self) -> Effects {
         let links = self
             .find_links
@@ -662,6 +666,12 @@ impl PipPackage {
             .chain(roots.iter().map(String::as_str));
         self.python_command(system, "python", &arguments.collect::<Vec<_>>())?
             .query_cached(system)
+    }
+}
+
+impl Compilation for PipPackage {
+    fn installed_paths(&self) -> Vec<AbsPath> {
+        Vec::from_iter(self.virtualenv.clone())
     }
 }
 
