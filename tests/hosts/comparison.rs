@@ -71,9 +71,13 @@ impl Comparison<'_> {
                 .get(&id.to_string())
                 .unwrap_or_else(|| panic!("{}: no outcome", place(id)));
             if let Some(diff) = planned.get("WouldChange") {
+                // Only a plan repeats the hidden content of a private file in a masked form.
+                let mut diff = diff.clone();
+                let changes = diff["changes"].as_array_mut().expect("a diff has changes");
+                changes.retain(|change| change["property"] != "masked content");
                 assert_eq!(
                     outcome["Changed"],
-                    *diff,
+                    diff,
                     "{}: planned {planned}, but was {outcome}",
                     place(id)
                 );

@@ -242,6 +242,9 @@ fn killed_revert_is_finished_later(balancer: &Host<'_>) {
         site.reverting_program().run(&["apply"], 5);
         assert_eq!(site.statistics_column(STATUS_COLUMN), ["MAINT", "UP", "UP", "UP"]);
         site.apps[0].sh(": >/run/hook");
+        eventually("the end of the process that restores the service", TIME_LIMIT, || {
+            !site.apps[0].succeeds("pgrep -f '[a-f0-9] guard-services$'")
+        });
         site.reverting_program().run(&["apply"], 4);
     });
     site.assert_serves(&release);

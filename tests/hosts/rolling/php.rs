@@ -138,7 +138,7 @@ fn refused_database_keeps_its_server(host: &Host<'_>) {
     program.run(&["plan"], 0).assert_output_contains("stays, and needs it");
     program.run(&["apply", "--prune"], 4);
     host.sh(works);
-    program.run(&["forget", "postgres-database[shop]"], 0);
+    program.run(&["forget", "postgres-database[shop]", "postgres-user[shop]"], 0);
     program.run(&["apply", "--prune"], 0);
     host.sh(works);
 }

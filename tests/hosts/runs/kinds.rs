@@ -238,8 +238,8 @@ fn check_artifact_life_cycle(bed: &Bed, host: &str, program: &Program<'_>) -> St
     );
     runs("two");
     assert!(
-        !bed.succeeds_on(host, "test -e /opt/app/left"),
-        "the old directory was not replaced"
+        bed.succeeds_on(host, "test -e /opt/app/left"),
+        "the new archive has deleted an added file"
     );
     format!(
         "an application from a downloaded archive: {first} changes, then 0; a modified archive is rejected; an update \

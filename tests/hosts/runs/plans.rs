@@ -102,7 +102,9 @@ pub(crate) fn saved_plan_rejects_edited_host(bed: &Bed) -> String {
     let ran = edited.run(&["apply", file], 4);
     ran.assert_output_contains("REFUSED")
         .assert_output_contains("/etc/plain/plain.conf")
-        .assert_output_contains("-edited by hand");
+        .assert_output_contains("-(hidden: ");
+    // Other users cannot read the file.
+    assert!(!ran.stdout.contains("edited by hand"), "{}", ran.stdout);
     let report = edited.run_and_parse_report(&["apply", file], 4);
     let refused: Vec<&str> = LAB_HOSTS
         .into_iter()
