@@ -20,14 +20,14 @@ pub(super) struct OriginalsIndex {
     written: Option<WrittenFiles>,
     /// Files to which this run has only added lines, although they have content without a copy.
     uncopied: HashSet<AbsPath>,
-    last_run: Option<SystemTime>,
+    start_of_digests: Option<SystemTime>,
 }
 
 impl OriginalsIndex {
     pub(super) fn of(state: &Path) -> Self {
         let copies = Originals::of(state);
         Self {
-            last_run: copies.read_end_of_last_run(),
+            start_of_digests: copies.find_start_of_digests(),
             copies,
             written: None,
             uncopied: HashSet::new(),
@@ -46,11 +46,11 @@ impl OriginalsIndex {
         Some(versions.is_declared(digest) || is_kept && (has_copy || versions.declared[0].is_some()))
     }
 
-    /// Returns whether a file was modified after the last run, which then cannot have written its content.
-    fn is_newer_than_last_run(&self, path: &AbsPath, system: &dyn System) -> bool {
+    /// Returns whether a file without a digest is so new that no run can have written its content.
+    fn is_edited(&self, path: &AbsPath, system: &dyn System) -> bool {
         let file = system.open_file(path).ok().flatten();
         let modified = file.and_then(|file| file.metadata().ok()?.modified().ok());
-        self.last_run.is_some() && modified > self.last_run
+        self.start_of_digests.is_some() && modified > self.start_of_digests
     }
 
     fn copy(&mut self, path: &AbsPath, digest: Sha256Digest, system: &dyn System) -> Result<String, String> {
@@ -125,7 +125,7 @@ impl Run<'_, '_> {
                 .originals
                 .as_mut()
                 .and_then(|originals| originals.is_safe(&real, &digest));
-            let is_edited = |originals: &OriginalsIndex| originals.is_newer_than_last_run(&real, self.system);
+            let is_edited = |originals: &OriginalsIndex| originals.is_edited(&real, self.system);
             let is_safe =
                 is_safe.unwrap_or_else(|| is_own(self, [&path, &real]) && !self.originals.iter().any(is_edited));
             let Some(originals) = self.originals.as_mut().filter(|_| !is_safe) else {

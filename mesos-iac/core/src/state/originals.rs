@@ -13,6 +13,9 @@ use std::time::SystemTime;
 /// Name of the directory in the state directory.
 pub(crate) const ORIGINALS_DIRECTORY: &str = "originals";
 
+/// An empty file with the time of the last run that recorded no digests.
+const UPGRADE_FILE: &str = "written-since";
+
 /// Number of versions that stay beside the first one.
 const MAX_LATER_VERSIONS: usize = 4;
 
@@ -27,10 +30,20 @@ impl Originals {
         }
     }
 
-    /// Returns when a run has last stored the ledger.
-    pub(crate) fn read_end_of_last_run(&self) -> Option<SystemTime> {
-        let ledger = self.directory.with_file_name(super::store::LEDGER_FILE);
-        fs::metadata(ledger).ok()?.modified().ok()
+    /// Returns the time after which no run has written a file without recording its digest. The first call on a host of 0.1
+    /// stores that time, because later runs replace the ledger.
+    pub(crate) fn find_start_of_digests(&self) -> Option<SystemTime> {
+        let file = |name| self.directory.with_file_name(name);
+        let modified = |name| fs::metadata(file(name)).ok()?.modified().ok();
+        modified(UPGRADE_FILE).or_else(|| {
+            let time = modified(super::store::LEDGER_FILE)?;
+            if modified(WRITTEN_FILE).is_none() {
+                create_private(&file(UPGRADE_FILE))
+                    .and_then(|stamp| stamp.set_modified(time))
+                    .ok();
+            }
+            Some(time)
+        })
     }
 
     fn first_copy_of(&self, path: &AbsPath) -> PathBuf {

@@ -31,6 +31,8 @@ pub(super) const STORIES: &[Story] = &[
         Apply,
         // 0.1 has recorded no digests.
         Sh("rm /var/lib/mesos-iac/written-1.json; sleep 0.1; echo by-hand >>/srv/edited"),
+        define![file("/srv/other").content("")],
+        Apply,
         define![file("/srv/edited").content("none"), file("/srv/intact").content("none")],
         Apply,
         Sh("cd /var/lib/mesos-iac/originals/srv; grep by-hand edited; test ! -e intact"),
