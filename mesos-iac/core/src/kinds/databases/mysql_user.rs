@@ -351,17 +351,19 @@ impl MysqlUser {
         );
 
         let client = self.server.client(system)?;
-        for [id] in client.query(system, &sql)?.find_all(&["session"]) {
-            if let Err(error) = client.execute(system, &[format!("KILL {id}")])
-                && !error.to_string().contains(UNKNOWN_SESSION)
-            {
-                return Err(Error::message(format!(
-                    "cannot end the session {id} of `{}`: {error}; end it with `KILL`",
-                    self.key
-                )));
-            }
+        let sessions = client.query(system, &sql)?;
+        let kill = |[id]: [&str; 1]| {
+            let error = client.execute(system, &[format!("KILL {id}")]).err()?.to_string();
+            (!error.contains(UNKNOWN_SESSION)).then(|| format!("\nsession {id}: {error}"))
+        };
+        let failures: String = sessions.find_all(&["session"]).filter_map(kill).collect();
+        match failures.is_empty() {
+            true => Ok(()),
+            false => Err(Error::message(format!(
+                "cannot end the sessions of `{}`; end them with `KILL`{failures}",
+                self.key
+            ))),
         }
-        Ok(())
     }
 }
 
