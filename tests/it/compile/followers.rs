@@ -19,6 +19,8 @@ fn list_triggers(program: &'static str) -> Vec<String> {
         cx.add(file("/usr/local/sbin/script").content("#!/bin/sh\n"));
         cx.add(pip_package("django").virtualenv("/opt/venv"));
         cx.add(npm_package("pm2"));
+        cx.add(git_checkout("/srv/shop", "https://git.example.org/shop.git"));
+        cx.add(pip_package("flask").virtualenv("/srv/shop/venv"));
         cx.add(unit_file("app.service").exec_start([program]));
         cx.add(service("app").running());
     });
@@ -42,5 +44,6 @@ fn service_follows_what_installs_its_program() {
         let causes = list_triggers(program);
         assert!(causes.len() == 1 && causes[0].contains(cause), "{program}: {causes:?}");
     }
+    assert_eq!(list_triggers("/srv/shop/venv/bin/flask").len(), 2);
     assert_eq!(list_triggers("/opt/other/app"), [""; 0]);
 }

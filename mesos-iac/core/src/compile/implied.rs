@@ -5,7 +5,7 @@ use crate::model::hooks::{Compilation, Prediction};
 use crate::model::{
     AfterFailure, Effect, Effects, Entry, Kind as _, RefreshAction, Subscription, Timing, UnitSettings, unit_template,
 };
-use crate::words::ResourceId;
+use crate::words::{AbsPath, ResourceId};
 use std::collections::BTreeMap;
 
 /// Units whose restart ends all sessions.
@@ -34,10 +34,14 @@ pub(super) fn add_triggers(entries: &mut [Entry], effects: &[Effects]) {
             .compilation()
             .map(Compilation::installed_paths)
     };
-    let installed: Vec<_> = entries.iter().map(list_installed).collect();
+    let installed: Vec<_> = entries
+        .iter()
+        .map(|entry| list_installed(entry).unwrap_or_default())
+        .collect();
     let mut sources = Sources {
         entries,
         writers: BTreeMap::new(),
+        installed: &installed,
         packages: BTreeMap::new(),
         upgrade: entries.iter().position(|entry| {
             entry
@@ -61,7 +65,7 @@ pub(super) fn add_triggers(entries: &mut [Entry], effects: &[Effects]) {
                 };
                 sources.writers.entry(path.as_str()).or_default().push(index);
             }
-            for path in installed[index].iter().flatten() {
+            for path in &installed[index] {
                 sources.writers.entry(path.as_str()).or_default().push(index);
             }
         }
@@ -110,6 +114,8 @@ struct Sources<'s> {
     entries: &'s [Entry],
     /// By the path whose content they write.
     writers: BTreeMap<&'s str, Vec<usize>>,
+    /// The paths into which each entry installs programs, without owning them.
+    installed: &'s [Vec<AbsPath>],
     /// By the units that they provide.
     packages: BTreeMap<&'s String, Vec<usize>>,
     upgrade: Option<usize>,
@@ -128,12 +134,17 @@ impl Sources<'_> {
         after.flat_map(|(_, writers)| writers).copied().collect()
     }
 
-    /// Returns the writers of a path, or else those of the nearest tree or link above it.
+    /// Returns the owner of a path or of the nearest tree or link above it, and all that install programs in between.
     fn containing(&self, path: &str) -> Vec<usize> {
-        let mut places = std::iter::successors(Some(path.trim_end_matches('/')), |path| Some(path.rsplit_once('/')?.0));
-        places
-            .find_map(|place| self.writers.get(place).cloned())
-            .unwrap_or_default()
+        let places = std::iter::successors(Some(path.trim_end_matches('/')), |path| Some(path.rsplit_once('/')?.0));
+        let mut found = Vec::new();
+        for writers in places.filter_map(|place| self.writers.get(place)) {
+            found.extend(writers);
+            if writers.iter().any(|writer| self.installed[*writer].is_empty()) {
+                break;
+            }
+        }
+        found
     }
 
     fn find_missing_triggers(&self, service: &Entry) -> Vec<(ResourceId, RefreshAction)> {
