@@ -56,7 +56,7 @@ releases() {
 # usage: runs SERVICE RELEASE
 runs() {
     grep -qz "^999$2" "/proc/$(systemctl show -P MainPID "$1")/cmdline"
-    test -z "$(find /opt /usr/local /var/cache -name '*.mesos-iac*~')"
+    test -z "$(find /opt /usr/local /var/cache /var/lib/mesos-iac -name '*.mesos-iac*~' -o -name 'release-*')"
 }
 
 # usage: wheel NAME VERSION [METADATA-LINE...]

@@ -2,8 +2,7 @@
 
 use super::event::Event;
 use super::executor::Run;
-use super::undo::read_path_state;
-use crate::model::{Diff, Resource, Result, previous_release};
+use crate::model::{Diff, Resource, Result};
 use crate::plan::call_kind_catching_panics;
 use crate::state::{UndoLog, UndoStep};
 use crate::words::AbsPath;
@@ -33,13 +32,12 @@ impl Run<'_, '_> {
             return Ok(Vec::new());
         };
         let previous = call_kind_catching_panics("check", || revert.previous(system, diff))?;
-        let mut steps = Vec::from_iter(previous.map(UndoStep::Apply));
 
-        let needed = list_releases(&self.store.undo);
+        let (mut steps, needed) = (Vec::new(), list_releases(&self.store.undo));
         for path in revert.release_paths(system, diff)? {
             // A release that the log needs is the last one that has worked. Any other is a leftover.
             if !needed.contains(&path) {
-                system.remove_tree(&previous_release(&path)?)?;
+                system.discard_release(&path)?;
             }
             if system.keep_release(&path)? {
                 self.releases.insert(path.clone());
@@ -47,13 +45,8 @@ impl Run<'_, '_> {
             }
         }
 
-        // These paths describe the release, so they return with it.
-        if resource.behavior().lasts() && !steps.is_empty() {
-            for path in revert.paths(system)? {
-                let before = read_path_state(system, &path, false)?;
-                steps.push(UndoStep::Path { path, before });
-            }
-        }
+        // The last step is undone first, and may use the kept paths.
+        steps.extend(previous.map(UndoStep::Apply));
         Ok(steps)
     }
 
@@ -61,7 +54,7 @@ impl Run<'_, '_> {
     pub(super) fn discard_releases(&mut self) {
         let needed = list_releases(&self.store.undo);
         for path in std::mem::take(&mut self.releases).difference(&needed) {
-            if let Err(error) = previous_release(path).and_then(|previous| self.system.remove_tree(&previous)) {
+            if let Err(error) = self.system.discard_release(path) {
                 self.emit(Event::Noted(error.to_string()));
             }
         }

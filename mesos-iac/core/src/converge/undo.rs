@@ -410,10 +410,7 @@ impl Rollback<'_> {
             UndoStep::Release(path) => (path.to_string(), self.system.restore_release(path).map_err(Error::from)),
             UndoStep::Apply(previous) => {
                 let behavior = previous.behavior();
-                let result = call_kind_catching_panics("apply", || match behavior.check(self.system)? {
-                    Check::NoChange => Ok(false),
-                    Check::Change(diff) => behavior.apply(self.system, &diff).map(|()| true),
-                });
+                let result = call_kind_catching_panics("apply", || apply_previous(behavior, self.system));
                 (previous.id().map(|id| id.to_string()).unwrap_or_default(), result)
             }
             _ => return,
@@ -479,7 +476,21 @@ impl Rollback<'_> {
     }
 }
 
-// The next four functions return `true` if they changed anything.
+// The next five functions return `true` if they changed anything.
+
+fn apply_previous(previous: &dyn Converge, system: &dyn System) -> Result<bool> {
+    // A check cannot see that the change to the new release, or an earlier return, was cut off.
+    let mut unfinished = Diff::new();
+    unfinished.push(Diff::UNFINISHED, true, false);
+    let check = match previous.repeats_unfinished() {
+        true => Check::Change(unfinished),
+        false => previous.check(system)?,
+    };
+    match check {
+        Check::NoChange => Ok(false),
+        Check::Change(diff) => previous.apply(system, &diff).map(|()| true),
+    }
+}
 
 fn ensure_unit_stopped(system: &dyn System, name: &str, is_boot: bool) -> Result<bool> {
     let state = system.unit(name)?;

@@ -41,6 +41,11 @@ pub(crate) fn has_lasting_effect(entry: &Entry, diff: &Diff) -> bool {
     behavior.lasts() || !can_be_undone && behavior.revert().is_none()
 }
 
+fn is_release(entry: &Entry) -> bool {
+    let behavior = entry.resource.behavior();
+    behavior.lasts() && behavior.revert().is_some()
+}
+
 /// Describes the changes that cannot be reverted. Returns `None` if all changes can be reverted.
 #[must_use]
 pub fn lasting_text(catalog: &Catalog, plan: &Plan) -> Option<String> {
@@ -51,6 +56,7 @@ pub fn lasting_text(catalog: &Catalog, plan: &Plan) -> Option<String> {
             .filter(|refresh| refresh.action == RefreshAction::Rerun);
         match reruns.any(|refresh| refresh.target == **id && !catalog.entry(id).is_some_and(Entry::is_reboot)) {
             true => format!("{id} (a revert runs it again)"),
+            false if catalog.entry(id).is_some_and(is_release) => format!("{id} (unless a service or turn needs it)"),
             false => id.to_string(),
         }
     };

@@ -32,7 +32,7 @@ pub enum UndoStep {
         /// The type of refresh.
         action: RefreshAction,
     },
-    /// A file, or the directory of an archive, whose previous release lies beside it.
+    /// A file, or the directory of an archive, whose previous release the host keeps.
     Release(AbsPath),
     /// A resource that brings back a previous release.
     Apply(Box<dyn Resource>),

@@ -1,6 +1,6 @@
 //! Services whose new release does not start.
 
-use super::Step::{Apply, Run, Sh};
+use super::Step::{Apply, Run, Sh, Unchanged};
 use super::Story;
 use mesos_iac::prelude::*;
 
@@ -64,6 +64,16 @@ pub(super) const STORIES: &[Story] = &[
         define![packed("old", 3), runner("old", "/opt/old/bin/app"), service("old").running()],
         Apply,
         Sh("runs old 3; grep row /opt/old/data/db; test ! -e /opt/old/only-1"),
+    ]),
+    ("archive_on_another_mount_returns", &[
+        Sh("releases; mkdir /opt/disk; mount -t tmpfs -o mode=755 tmpfs /opt/disk"),
+        define![packed("disk/app", 1), runner("far", "/opt/disk/app/bin/app"), service("far").running()],
+        Apply,
+        define![packed("disk/app", 2), runner("far", "/opt/disk/app/bin/app"), service("far").running()],
+        Run("apply", 4, "restored archive[/opt/disk/app]"),
+        Sh("runs far 1"),
+        define![packed("disk/app", 1), runner("far", "/opt/disk/app/bin/app"), service("far").running()],
+        Unchanged,
     ]),
     ("broken_archive_stays_on_request", &[
         Sh("releases"),

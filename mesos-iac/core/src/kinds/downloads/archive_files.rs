@@ -23,6 +23,9 @@ pub struct ArchiveFiles {
     strip: u32,
     only: Vec<String>,
     options: TreeOptions,
+    /// True if the files come from the previous release of the cache, because the archive may be gone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_previous: bool,
 }
 
 /// Ensures that a shared directory contains the files of an archive. Other files in the directory are kept.
@@ -107,6 +110,7 @@ impl Declare for ArchiveFilesBuilder {
             strip: self.strip,
             only: self.only,
             options: self.options,
+            is_previous: false,
         };
         files.validate()?;
         Ok(files)
@@ -207,8 +211,8 @@ impl Converge for ArchiveFiles {
             }
         }
 
-        if diff.has("archive") {
-            let cache = self.cache_directory()?;
+        let cache = self.cache_directory()?;
+        if diff.has("archive") && !(self.is_previous && system.restore_release(&cache)?) {
             create_parents(&cache, &AbsPath::new(CACHE_DIRECTORY)?, system)?;
             let sha256 = require_source_digest(self.sha256.as_ref(), &self.from, system)?;
             system.unpack(&cache, &self.unpack_parameters(&sha256))?;
@@ -286,15 +290,34 @@ impl Converge for ArchiveFiles {
 }
 
 impl Revert for ArchiveFiles {
-    fn release_paths(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
-        let old_tree = self.read_unpacked_tree(system).ok().filter(|_| diff.has("archive"));
-        let Some(old_tree) = old_tree else {
-            return Ok(Vec::new());
+    fn previous(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Option<Box<dyn Resource>>> {
+        let cache = self.cache_directory()?;
+        let marker = read_text(system, archive_marker(&cache)?)?.unwrap_or_default();
+        let words: Vec<&str> = marker.split_whitespace().collect();
+        let (["sha256", sha256, "strip", strip], true) = (words.as_slice(), diff.has("archive")) else {
+            return Ok(None);
         };
 
-        let files = old_tree.items.iter().filter(|item| matches!(item.node, Node::Copy(_)));
-        let copies = files.map(|item| Ok(self.to.join(&item.name)?));
-        copies.chain([self.cache_directory()]).collect()
+        let mut previous = Self {
+            sha256: sha256.parse().ok(),
+            strip: strip.parse().unwrap_or_default(),
+            is_previous: true,
+            ..self.clone()
+        };
+        let was_unpacked = |path: &String| {
+            cache
+                .join(path)
+                .is_ok_and(|path| exists(system, &path).unwrap_or(false))
+        };
+        previous.only.retain(was_unpacked);
+        Ok((previous.only.is_empty() == self.only.is_empty()).then(|| Box::new(previous) as _))
+    }
+
+    fn release_paths(&self, _: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
+        diff.has("archive")
+            .then(|| self.cache_directory())
+            .into_iter()
+            .collect()
     }
 }
 

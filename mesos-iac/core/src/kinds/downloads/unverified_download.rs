@@ -129,13 +129,12 @@ fn last_modified(headers: &str) -> Option<String> {
 }
 
 impl Revert for UnverifiedDownload {
-    fn paths(&self, _: &dyn ReadSystem) -> Result<Vec<AbsPath>> {
-        Ok(vec![record_path(self)?])
-    }
-
     fn release_paths(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
-        let path = is_outdated(diff).then(|| system.resolve(&self.path));
-        Ok(Vec::from_iter(path.transpose()?))
+        // The record returns too, or the next run would take the old file for that of the new URL.
+        Ok(match is_outdated(diff) {
+            true => vec![record_path(self)?, system.resolve(&self.path)?],
+            false => Vec::new(),
+        })
     }
 }
 

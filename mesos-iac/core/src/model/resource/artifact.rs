@@ -137,14 +137,6 @@ pub(crate) fn archive_marker(directory: &AbsPath) -> Result<AbsPath, SystemError
         .map_err(|error| SystemError::Other(error.to_string()))
 }
 
-/// Returns the place of the previous release of `path`. Programs that read whole directories ignore such a name.
-pub(crate) fn previous_release(path: &AbsPath) -> Result<AbsPath, SystemError> {
-    let parent = path.parent().unwrap_or_else(AbsPath::root);
-    parent
-        .join(&format!(".{}.mesos-iac-previous~", path.file_name()))
-        .map_err(|error| SystemError::Other(error.to_string()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

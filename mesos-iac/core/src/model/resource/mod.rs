@@ -47,4 +47,4 @@ pub(crate) use safeguard::Occasion;
 pub use safeguard::{Safeguard, SafeguardBuilder, safeguard};
 pub use step::Step;
 
-pub(crate) use artifact::{ARCHIVE_LIST, archive_marker, previous_release};
+pub(crate) use artifact::{ARCHIVE_LIST, archive_marker};

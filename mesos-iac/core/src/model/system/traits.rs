@@ -994,7 +994,7 @@ pub trait System: ReadSystem {
         Ok(())
     }
 
-    /// Keeps a file, or the directory of an archive, beside its path when the next change replaces it. Returns whether
+    /// Keeps a file, or the directory of an archive, when the next change replaces it. Returns whether
     /// there is such a release.
     #[doc(hidden)]
     fn keep_release(&self, _path: &AbsPath) -> Result<bool> {
@@ -1005,6 +1005,12 @@ pub trait System: ReadSystem {
     #[doc(hidden)]
     fn restore_release(&self, _path: &AbsPath) -> Result<bool> {
         Ok(false)
+    }
+
+    /// Deletes what [`System::keep_release`] has kept.
+    #[doc(hidden)]
+    fn discard_release(&self, _path: &AbsPath) -> Result<()> {
+        Ok(())
     }
 
     /// Sets the name of the current run. Where supported, the run's commands start in a cgroup with this name, so that

@@ -3,7 +3,7 @@
 //!
 //! Other users may write to these trees while root walks them. So each step starts at an open directory, and follows no link.
 
-use crate::model::{ARCHIVE_LIST, archive_marker, previous_release};
+use crate::model::{ARCHIVE_LIST, archive_marker};
 use crate::words::AbsPath;
 use rustix::fs::{AtFlags, Dir, FileType, Mode, OFlags, RenameFlags, Stat};
 use std::collections::HashSet;
@@ -46,7 +46,7 @@ pub(super) fn write_list(top: &Path) -> io::Result<()> {
 
 /// Moves the added and changed entries of `old` to `new`. An entry goes to `keep` if `new` has its path, or is exclusive.
 pub(super) fn move_added_entries(old: &Path, new: &AbsPath, is_exclusive: bool, keep: Keep<'_>) -> io::Result<()> {
-    let previous = previous_release(new).ok();
+    let previous = super::previous::find(new);
     let marker = PathBuf::from(archive_marker(new).map_err(io::Error::other)?.file_name());
     let was_complete = std::fs::read(old.join(&marker)).is_ok_and(|text| text != INCOMPLETE);
     let previous = previous.filter(|previous| was_complete && !previous.as_path().join(&marker).exists());
@@ -76,7 +76,13 @@ pub(super) fn move_added_entries(old: &Path, new: &AbsPath, is_exclusive: bool, 
     mover.move_entries(&old, target.as_ref(), saved.as_ref(), Path::new(""), true)?;
 
     if let Some((previous, saved)) = previous.zip(saved) {
-        write_list(previous.as_path())?;
+        match mover.origin {
+            Origin::Listed(_) => {
+                open(&saved, Path::new(ARCHIVE_LIST), OFlags::WRONLY | OFlags::CREATE)?.write_all(&list)?;
+            }
+            // The moves have changed the times, which told the entries apart.
+            Origin::NotAfter(_) => write_list(previous.as_path())?,
+        }
         copy_attributes(&rustix::fs::fstat(&old)?, &saved)?;
         rustix::fs::renameat(&old, &mover.marker, &saved, &mover.marker)?;
     }

@@ -610,6 +610,10 @@ impl System for LocalSystem {
         super::previous::keep(&self.single_files, path)
     }
 
+    fn discard_release(&self, path: &AbsPath) -> Result<()> {
+        super::previous::discard(&self.single_files, path)
+    }
+
     fn restore_release(&self, path: &AbsPath) -> Result<bool> {
         super::previous::restore(&self.single_files, path, &|path, file| {
             self.copy_to_originals(path, file)
