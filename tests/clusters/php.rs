@@ -38,6 +38,9 @@ impl Declares for PhpSite {
             // After the change, this check passes exactly once.
             update = update.health_check(probe(["sh", "-c", "! test -e /etc/relapse || mkdir /run/passed"])?);
         }
+        if self.0.contains("archive") {
+            update = update.health_check(probe(["grep", "-q", "good", "/opt/site/version"])?);
+        }
         Ok(self
             .0
             .contains("rolling")
@@ -74,6 +77,10 @@ impl Declares for PhpSite {
             );
         }
         cx.add(service("nginx").enabled().running().reload_on(sites));
+        if has("archive") {
+            let name = if has("faulty") { "faulty" } else { "good" };
+            cx.add(archive("/opt/site").from(format!("/srv/{name}.tar")).without_digest());
+        }
         if has("relapse") {
             cx.add(file("/etc/relapse").content(""));
         }

@@ -29,6 +29,7 @@ pub(super) const TESTS: &[Test] = &[
         "failed_start_shows_the_cause_from_the_journal",
         failed_start_shows_the_cause_from_the_journal,
     ),
+    ("failed_turn_gets_its_archive_back", failed_turn_gets_its_archive_back),
     ("ten_reloads_run_together", ten_reloads_run_together),
     ("pruned_site_no_longer_answers", pruned_site_no_longer_answers),
     ("refused_database_keeps_its_server", refused_database_keeps_its_server),
@@ -101,6 +102,21 @@ fn one_good_answer_does_not_end_a_turn(host: &Host<'_>) {
     host.program_for_all("rolling-relapse").run(&["apply"], 4);
     host.sh("rmdir /run/passed");
     host.bed.run_on("web-2", "! test -e /etc/relapse");
+}
+
+fn failed_turn_gets_its_archive_back(host: &Host<'_>) {
+    let pack = "cd /run; for name in good faulty; do echo $name >version; tar -cf /srv/$name.tar version; done";
+    host.sh(pack);
+    host.bed.run_on("web-2", pack);
+    host.program_for_all("rolling-archive").run(&["apply"], 0);
+
+    host.sh("echo photo >/opt/site/upload");
+    host.program_for_all("rolling-archive-faulty")
+        .run(&["apply"], 4)
+        .assert_output_contains("restored /opt/site");
+    assert_eq!(host.sh("cat /opt/site/version /opt/site/upload"), "good\nphoto\n");
+    host.program_for_all("rolling-archive")
+        .run(&["apply", "--detailed-exitcode"], 0);
 }
 
 fn failed_start_shows_the_cause_from_the_journal(host: &Host<'_>) {
