@@ -50,6 +50,16 @@ pub(super) const STORIES: &[Story] = &[
         Apply,
         Sh("has_password lea hunter2; is_admitted lea"),
     ]),
+    ("newcomer_gets_no_id_of_a_leaver", &[
+        // The IDs of the user and of its group differ.
+        Sh("groupadd -g 3004 gone; useradd -m -u 3002 -g gone gone; useradd -u 3001 -g users stays; groupadd -g 3003 stays; userdel gone"),
+        define![user("newcomer").create_home()],
+        Apply,
+        Sh("test $(stat -c %U:%G /home/gone) = UNKNOWN:UNKNOWN; userdel -r newcomer"),
+        define![group("newcomers")],
+        Apply,
+        Sh("test $(stat -c %G /home/gone) = UNKNOWN"),
+    ]),
     ("replaced_key_is_gone", &[
         Sh("useradd -m kim; install -d -o kim /home/kim/.ssh; ssh-keygen -qN '' -C own -t ed25519 -f /run/own
             install -o kim -m 600 /run/own.pub /home/kim/.ssh/authorized_keys"),

@@ -6,8 +6,9 @@ use super::convert::command;
 use super::process::Call;
 use crate::model::{AccountChange, SystemError};
 use crate::words::check_account_name;
+use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -53,33 +54,56 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
 
 /// Keeps a new user from owning the home that a removed user has left. A user who returns to `home` gets the old ID.
 fn avoid_ids_of_removed_users(tool: &mut ToolCommand, accounts: &Accounts, home: &Path) {
-    let settings = std::fs::read_to_string("/etc/login.defs").unwrap_or_default();
-    let setting = |name| {
-        settings
-            .lines()
-            .rev()
-            .find_map(|line| line.trim().strip_prefix(name)?.trim().parse().ok())
-    };
-    let range = setting("UID_MIN").unwrap_or(1000)..setting("UID_MAX").unwrap_or(60_000);
-    let removed_owner = |path: &Path| {
-        let uid = path.symlink_metadata().ok()?.uid();
-        (range.contains(&uid) && accounts.user_name(uid).ok()? == uid.to_string()).then_some(uid)
-    };
+    let homes = list_other_homes(home);
+    let list_owners = |paths| list_unused_ids("UID", paths, Metadata::uid, |uid| accounts.user_name(uid));
+    let (taken, own) = (list_owners(&homes), [home.to_owned()]);
 
-    let parents = home
-        .parent()
-        .filter(|parent| *parent != "/home")
-        .into_iter()
-        .chain([Path::new("/home")]);
-    let homes = parents.flat_map(std::fs::read_dir).flatten().flatten();
-    let others = homes.map(|entry| entry.path()).filter(|path| path != home);
-    let taken: Vec<u32> = others.filter_map(|path| removed_owner(&path)).collect();
-
-    if let Some(uid) = removed_owner(home).filter(|uid| !taken.contains(uid)) {
+    if let Some(uid) = list_owners(&own).pop().filter(|uid| !taken.contains(uid)) {
         tool.add_option("--uid", &uid.to_string());
     } else if let Some(highest) = taken.iter().max() {
         tool.add_option("--key", &format!("UID_MIN={}", highest + 1));
     }
+    avoid_ids_of_removed_groups(tool, accounts, &homes);
+}
+
+/// Keeps the members of a new group out of the homes that removed users have left.
+fn avoid_ids_of_removed_groups(tool: &mut ToolCommand, accounts: &Accounts, homes: &[PathBuf]) {
+    let taken = list_unused_ids("GID", homes, Metadata::gid, |gid| accounts.group_name(gid));
+    if let Some(highest) = taken.iter().max() {
+        tool.add_option("--key", &format!("GID_MIN={}", highest + 1));
+    }
+}
+
+/// Returns the entries in `/home` and beside `home`.
+fn list_other_homes(home: &Path) -> Vec<PathBuf> {
+    let parents = home.parent().filter(|parent| *parent != "/home").into_iter();
+    let homes = parents
+        .chain([Path::new("/home")])
+        .flat_map(std::fs::read_dir)
+        .flatten()
+        .flatten();
+    homes.map(|entry| entry.path()).filter(|path| path != home).collect()
+}
+
+/// Returns the IDs of `paths` that have no name, and that a new account could get. `sort` is `UID` or `GID`.
+fn list_unused_ids(
+    sort: &str,
+    paths: &[PathBuf],
+    read_id: fn(&Metadata) -> u32,
+    find_name: impl Fn(u32) -> Result<String>,
+) -> Vec<u32> {
+    let settings = std::fs::read_to_string("/etc/login.defs").unwrap_or_default();
+    let setting = |bound| {
+        let mut lines = settings.lines().rev();
+        lines.find_map(|line| line.trim().strip_prefix(sort)?.strip_prefix(bound)?.trim().parse().ok())
+    };
+    let range = setting("_MIN").unwrap_or(1000)..setting("_MAX").unwrap_or(60_000);
+
+    let ids = paths
+        .iter()
+        .filter_map(|path| Some(read_id(&path.symlink_metadata().ok()?)));
+    ids.filter(|id| range.contains(id) && find_name(*id).is_ok_and(|name| name == id.to_string()))
+        .collect()
 }
 
 /// Changes a user. Doesn't create or move the home directory.
@@ -101,7 +125,7 @@ pub(super) fn remove_user(accounts: &Accounts, name: &str) -> Result<()> {
 }
 
 /// Creates a group.
-pub(super) fn create_group(name: &str, gid: Option<u32>, system: bool) -> Result<()> {
+pub(super) fn create_group(accounts: &Accounts, name: &str, gid: Option<u32>, system: bool) -> Result<()> {
     check_name("group", name)?;
     let mut tool = ToolCommand::new("groupadd");
     if let Some(gid) = gid {
@@ -109,6 +133,8 @@ pub(super) fn create_group(name: &str, gid: Option<u32>, system: bool) -> Result
     }
     if system {
         tool.add_flag("--system");
+    } else if gid.is_none() {
+        avoid_ids_of_removed_groups(&mut tool, accounts, &list_other_homes(&Path::new("/home").join(name)));
     }
     tool.run(name)
 }

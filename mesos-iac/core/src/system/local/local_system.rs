@@ -780,7 +780,7 @@ impl System for LocalSystem {
 
     fn create_group(&self, name: &str, gid: Option<u32>, system: bool) -> Result<()> {
         self.require_running("create a group")?;
-        account_tools::create_group(name, gid, system)
+        account_tools::create_group(self.files.accounts(), name, gid, system)
     }
 
     fn change_group(&self, name: &str, gid: u32) -> Result<()> {
