@@ -134,7 +134,10 @@ pub(super) fn find_sshd_error(system: &dyn System) -> Option<String> {
     let output = system
         .probe_with(&probe(["sshd", "-t"]).ok()?.read_only(), &PrivateData::default())
         .ok()?;
-    let message = String::from_utf8_lossy(&output.stderr).trim().replace('\r', "");
+    let message = String::from_utf8_lossy(&output.stderr)
+        .trim()
+        .replace('\r', "")
+        .replace('\n', "; ");
     // The directory for privilege separation exists only while sshd runs.
     (output.ended != Ended::Exit(0) && !message.starts_with("Missing privilege separation"))
         .then(|| format!("sshd rejects its files: {message}"))
