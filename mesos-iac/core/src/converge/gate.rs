@@ -20,6 +20,8 @@ pub(super) struct TurnGate<'c> {
     pub(super) granted: BTreeSet<usize>,
     /// Resources that wait for a turn, by their position in the catalog.
     pub(super) deferred: BTreeMap<usize, &'c Entry>,
+    /// Finished resources whose refresh waits for a turn. An implied trigger can fire after its service has finished.
+    pub(super) late: BTreeMap<&'c ResourceId, &'c Entry>,
 }
 
 /// A turn that the host could request.
@@ -74,7 +76,16 @@ impl<'c> TurnGate<'c> {
     pub(super) fn has_deferred_resources(&self, role: usize) -> bool {
         self.deferred
             .values()
+            .chain(self.late.values())
             .any(|entry| self.owning_roles(entry).contains(&role))
+    }
+
+    /// Starts a turn of `roles`.
+    pub(super) fn grant(&mut self, roles: BTreeSet<usize>) {
+        let owners = &self.owners;
+        self.late
+            .retain(|id, _| !owners.get(id).into_iter().flatten().any(|role| roles.contains(role)));
+        self.granted = roles;
     }
 
     /// Builds the request for a turn of `role`. If `role` cannot finish until other roles on this host are updated, the
@@ -94,9 +105,11 @@ impl<'c> TurnGate<'c> {
         let mut roles = BTreeSet::from([role]);
         loop {
             let work = self.remaining_work(&roles, catalog, schedule);
+            let is_own = |entry: &&Entry| self.owning_roles(entry).iter().any(|role| roles.contains(role));
             let foreign = work
                 .iter()
                 .map(|index| &catalog.entries[*index])
+                .chain(self.late.values().copied().filter(is_own))
                 .filter(|entry| !self.may_change_during(entry, &roles));
             let precedes = |other: &usize| {
                 roles

@@ -316,6 +316,7 @@ impl<'c> Run<'c, '_> {
             records.push(record);
         }
         self.store.promise(records).map_err(|error| error.to_string())?;
+        caused.iter().for_each(|target| self.reopen_refresh(target));
         Ok(caused)
     }
 

@@ -163,15 +163,32 @@ impl<'c> Run<'c, '_> {
         must_wait
     }
 
+    /// Lets a refresh that has just become pending happen in this run, even if its target has finished.
+    pub(super) fn reopen_refresh(&mut self, target: &ResourceId) {
+        self.values.refreshed_early.remove(target);
+        let Some(&entry) = self.turns.refreshable.get(target) else {
+            return;
+        };
+        let position = || self.values.catalog.entries.iter().position(|other| other.id == *target);
+        if !self.turns.gate.may_change_now(entry) && position().is_some_and(|index| self.schedule.is_finished(index)) {
+            self.turns.gate.late.insert(&entry.id, entry);
+        }
+    }
+
     /// Returns whether a refresh of the resource is pending, or will follow from the refresh of a dependency.
     fn expects_refresh(&self, entry: &'c Entry) -> bool {
-        let (mut open, mut seen) = (vec![entry], HashSet::new());
-        while let Some(entry) = open.pop() {
+        self.has_in_trigger_chain(entry, &|entry| {
             let pending = self.store.ledger().owed.get(&entry.id);
             let pending = pending.filter(|pending| self.is_refresh_selected(entry, pending));
-            if pending
-                .is_some_and(|pending| !self.is_refresh_excluded_by_plan(entry, self.pending_action(entry, pending)))
-            {
+            pending.is_some_and(|pending| !self.is_refresh_excluded_by_plan(entry, self.pending_action(entry, pending)))
+        })
+    }
+
+    /// Returns whether `holds` is true of the resource, or of one whose refresh would refresh it.
+    fn has_in_trigger_chain(&self, entry: &'c Entry, holds: &dyn Fn(&'c Entry) -> bool) -> bool {
+        let (mut open, mut seen) = (vec![entry], HashSet::new());
+        while let Some(entry) = open.pop() {
+            if holds(entry) {
                 return true;
             }
             let causes = entry
@@ -181,6 +198,17 @@ impl<'c> Run<'c, '_> {
             open.extend(causes.filter_map(|subscription| self.turns.refreshable.get(&subscription.on)));
         }
         false
+    }
+
+    /// Returns whether the rest of the run may still trigger the refresh of a resource of the role.
+    fn awaits_trigger(&self, role: usize, unfinished: &HashSet<&ResourceId>) -> bool {
+        let gate = &self.turns.gate;
+        let is_open = |entry: &Entry| {
+            let mut causes = entry.refresh_on.iter().map(|trigger| &trigger.on);
+            causes.any(|cause| unfinished.contains(cause) || gate.late.contains_key(cause))
+        };
+        let mut refreshable = self.turns.refreshable.values();
+        refreshable.any(|entry| gate.owning_roles(entry).contains(&role) && self.has_in_trigger_chain(entry, &is_open))
     }
 
     /// Returns whether pruning must wait for a turn. The run does not know which role an orphan belonged to, so it
@@ -211,6 +239,9 @@ impl<'c> Run<'c, '_> {
             return true;
         }
         self.run_delayed_refreshes_and_prune(catalog);
+        let mut late = std::mem::take(&mut self.turns.gate.late);
+        late.retain(|_, entry| self.expects_refresh(entry));
+        self.turns.gate.late = late;
         if !self.turns.gate.granted.is_empty() {
             self.end_turn(catalog);
             return true;
@@ -333,7 +364,7 @@ impl<'c> Run<'c, '_> {
             return self.revert_turn(&roles, catalog);
         }
         self.pause_stopped_services();
-        self.turns.gate.granted = roles.into_iter().collect_tree();
+        self.turns.gate.grant(roles.into_iter().collect_tree());
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
         // changed while they waited.
         for (index, entry) in self.turns.gate.deferred.clone() {
@@ -513,7 +544,7 @@ impl<'c> Run<'c, '_> {
             let awaits_end = pending.is_some_and(|pending| pending.after_failure == AfterFailure::Hold)
                 && !is_last
                 && run.turns.gate.owning_roles(entry).is_empty();
-            !awaits_end
+            !awaits_end && !run.turns.gate.late.contains_key(&entry.id)
         });
         self.values.refreshed_early.extend(due);
     }
@@ -535,12 +566,14 @@ impl<'c> Run<'c, '_> {
 
     fn update_role_progress(&mut self, catalog: &Catalog) {
         let unfinished = (0..catalog.entries.len()).filter(|index| !self.schedule.is_finished(*index));
-        let unfinished: Vec<&ResourceId> = unfinished.map(|index| &catalog.entries[index].id).collect();
+        let unfinished: HashSet<&ResourceId> = unfinished.map(|index| &catalog.entries[index].id).collect();
         for (role, update) in self.turns.updates.iter().enumerate() {
             if self.turns.status.roles[role].progress != RoleProgress::Pending {
                 continue;
             }
-            let has_work = self.needs_turn(role) || unfinished.iter().any(|id| update.resources.contains(id));
+            let has_work = self.needs_turn(role)
+                || unfinished.iter().any(|id| update.resources.contains(id))
+                || self.awaits_trigger(role, &unfinished);
             let Some(root) = self.find_failure_in_role(role) else {
                 if !has_work {
                     self.turns.status.roles[role].progress = RoleProgress::Done;

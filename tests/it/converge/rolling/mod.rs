@@ -1,6 +1,7 @@
 //! Tests rolling updates on fake hosts and in sandboxes. An update consists of turns. In each turn, one host updates
 //! one role.
 
+mod followers;
 mod reverts;
 
 use crate::support::Lab;
