@@ -31,7 +31,7 @@ pub(super) const STORIES: &[Story] = &[
         Apply,
         // 0.1 has recorded no digests.
         Sh("rm /var/lib/mesos-iac/written-1.json; sleep 0.1; echo by-hand >>/srv/edited"),
-        define![file("/srv/other").content("")],
+        define![file("/srv/between").content("")],
         Apply,
         define![file("/srv/edited").content("none"), file("/srv/intact").content("none")],
         Apply,
