@@ -4,7 +4,7 @@
 use super::event::Event;
 use super::executor::Run;
 use super::prune::objects_owned_by;
-use super::undo::{Entries, UndoOptions, undo};
+use super::undo::{Entries, UndoOptions};
 use crate::collect::CollectTree as _;
 use crate::kinds::Service;
 use crate::model::{Diff, Effect, Entry, LedgerRecord, Orphan, RefreshAction, RefreshCause, Shown, System, Work};
@@ -179,7 +179,7 @@ impl Run<'_, '_> {
             steps.push(UndoStep::Refresh { target, action });
         }
         self.has_changes = true;
-        let rollback = undo(&steps, self.system, UndoOptions::default());
+        let rollback = self.undo_with_releases(&steps, UndoOptions::default());
 
         let result = match rollback.failed.is_empty() {
             true => self.record_fallback(entry, entries),

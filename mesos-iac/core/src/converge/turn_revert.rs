@@ -6,7 +6,7 @@
 use super::coordination::RevertedTurn;
 use super::event::Event;
 use super::executor::Run;
-use super::undo::{UndoOptions, undo, undo_steps};
+use super::undo::{UndoOptions, undo_steps};
 use crate::collect::CollectTree as _;
 use crate::model::{Catalog, Diff, Entry, Error, LedgerRecord, OwnedResource, RefreshAction, RefreshCause, Result};
 use crate::plan::reevaluate_pending_refreshes;
@@ -220,7 +220,7 @@ impl<'c> Run<'c, '_> {
             tries: if self.system.is_simulated() { 1 } else { MAX_ATTEMPTS },
             ..UndoOptions::default()
         };
-        let rollback = undo(&work.steps, self.system, options);
+        let rollback = self.undo_with_releases(&work.steps, options);
         let errors = rollback.failed;
         actions.extend(rollback.done);
         let result = if errors.is_empty() {

@@ -2,6 +2,7 @@
 
 use super::login_account::restore_account;
 use super::originals::ATTRIBUTES;
+use super::releases::list_unfinished_marks;
 use crate::collect::CollectTree as _;
 use crate::model::{
     AfterFailure, Change, Check, Converge, Diff, Effect, Error, FileWrite, LedgerRecord, OwnedResource, PathAttributes,
@@ -234,6 +235,10 @@ pub(crate) fn revert_unconfirmed(
 
     let rollback = undo(&steps, system, options);
     let is_whole = !rollback.is_incomplete && damage.is_none();
+    let unfinished = list_unfinished_marks(&steps)
+        .into_iter()
+        .filter(|_| rollback.is_incomplete);
+    pending.extend(unfinished.map(LedgerRecord::Unfinished));
     let mut lines = [rollback.done, rollback.failed].concat();
     lines.extend(damage.map(|error| format!("cannot revert all changes: {error}")));
     lines.extend((!staying.is_empty()).then(|| format!("these changes stay: {}", staying.join(", "))));
@@ -407,7 +412,10 @@ impl Rollback<'_> {
 
     fn restore_release_and_report(&mut self, step: &UndoStep) {
         let (name, result) = match step {
-            UndoStep::Release(path) => (path.to_string(), self.system.restore_release(path).map_err(Error::from)),
+            UndoStep::Release(paths) => (
+                paths.first().map(|(path, _)| path.to_string()).unwrap_or_default(),
+                restore_release(paths, self.system),
+            ),
             UndoStep::Apply(previous) => {
                 let behavior = previous.behavior();
                 let result = call_kind_catching_panics("apply", || apply_previous(behavior, self.system));
@@ -476,7 +484,18 @@ impl Rollback<'_> {
     }
 }
 
-// The next five functions return `true` if they changed anything.
+// The next six functions return `true` if they changed anything.
+
+fn restore_release(paths: &[(AbsPath, String)], system: &dyn System) -> Result<bool> {
+    let mut has_changed = false;
+    for (path, identity) in paths {
+        has_changed |= system.restore_release(path)?;
+        if system.identify_release(path).as_ref() != Some(identity) {
+            return Err(Error::message("the previous release is gone; declare it again"));
+        }
+    }
+    Ok(has_changed)
+}
 
 fn apply_previous(previous: &dyn Converge, system: &dyn System) -> Result<bool> {
     // A check cannot see that the change to the new release, or an earlier return, was cut off.

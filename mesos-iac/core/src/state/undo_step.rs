@@ -32,8 +32,9 @@ pub enum UndoStep {
         /// The type of refresh.
         action: RefreshAction,
     },
-    /// A file, or the directory of an archive, whose previous release the host keeps.
-    Release(AbsPath),
+    /// Files and directories of archives whose previous release the host keeps, each with the identity of that release.
+    /// A path returns only after those before it.
+    Release(Vec<(AbsPath, String)>),
     /// A resource that brings back a previous release.
     Apply(Box<dyn Resource>),
     /// The lines of an account database, such as `/etc/group`, that concern a login.

@@ -1,6 +1,6 @@
 //! Services whose new release does not start.
 
-use super::Step::{Apply, Run, Sh, Unchanged};
+use super::Step::{Apply, KillWhen, Run, Sh, Unchanged};
 use super::Story;
 use mesos_iac::prelude::*;
 
@@ -107,6 +107,17 @@ pub(super) const STORIES: &[Story] = &[
         Apply,
         Sh("runs single 3"),
     ]),
+    ("deleted_previous_release_is_reported", &[
+        Sh(r"mkdir -p /srv/v4/bin; printf '#!/bin/sh\nrm -r /var/lib/mesos-iac/release-*; false\n' >/srv/v4/bin/app"),
+        Sh("rm /usr/local/bin/single"),
+        define![fetched(3), runner("single", "/usr/local/bin/single"), service("single").running()],
+        Apply,
+        define![fetched(4), runner("single", "/usr/local/bin/single"), service("single").running()],
+        Run("apply", 4, "the previous release is gone"),
+        define![fetched(3), runner("single", "/usr/local/bin/single"), service("single").running()],
+        Apply,
+        Sh("runs single 3"),
+    ]),
     ("broken_commit_gives_way", &[
         Sh("releases; repository /srv/origin main
             for n in 1 2 3; do cp -r /srv/v$n/bin /srv/origin; git -C /srv/origin add .; commit /srv/origin; git -C /srv/origin tag v$n; done"),
@@ -118,5 +129,19 @@ pub(super) const STORIES: &[Story] = &[
         define![cloned(3), runner("code", "/srv/code/bin/app"), service("code").running()],
         Apply,
         Sh("runs code 3"),
+    ]),
+    ("cut_off_return_of_a_commit_is_finished", &[
+        define![cloned(3), runner("code", "/srv/code/bin/app"), service("code").running()],
+        Run("apply", 0, ""),
+        // The filter stops Git when it writes the file of the third commit, and so has deleted that of the second.
+        Sh(r#"cd /srv/code; echo 'bin/app filter=slow' >.git/info/attributes
+            git config filter.slow.smudge 'tee /run/seen; ! grep -q 9993 /run/seen || { touch /run/returning; sleep 60; }'"#),
+        define![cloned(2), runner("code", "/srv/code/bin/app"), service("code").running()],
+        KillWhen("test -e /run/returning && rm /srv/code/.git/info/attributes"),
+        Sh("pkill -KILL -x git || true; timeout 60 sh -c 'while pgrep -f \"guard-service[s]\"; do sleep 0.1; done'"),
+        Run("plan --detailed-exitcode", 2, "unfinished"),
+        define![cloned(1), runner("code", "/srv/code/bin/app"), service("code").running()],
+        Apply,
+        Sh("runs code 1; test -z \"$(git -C /srv/code status -s)\""),
     ]),
 ];

@@ -132,7 +132,7 @@ impl Revert for UnverifiedDownload {
     fn release_paths(&self, system: &dyn ReadSystem, diff: &Diff) -> Result<Vec<AbsPath>> {
         // The record returns too, or the next run would take the old file for that of the new URL.
         Ok(match is_outdated(diff) {
-            true => vec![record_path(self)?, system.resolve(&self.path)?],
+            true => vec![system.resolve(&self.path)?, record_path(self)?],
             false => Vec::new(),
         })
     }

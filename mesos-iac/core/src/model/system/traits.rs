@@ -994,11 +994,17 @@ pub trait System: ReadSystem {
         Ok(())
     }
 
-    /// Keeps a file, or the directory of an archive, when the next change replaces it. Returns whether
-    /// there is such a release.
+    /// Keeps a file, or the directory of an archive, when the next change replaces it. Returns a text that identifies that
+    /// release, if there is one.
     #[doc(hidden)]
-    fn keep_release(&self, _path: &AbsPath) -> Result<bool> {
-        Ok(false)
+    fn keep_release(&self, _path: &AbsPath) -> Result<Option<String>> {
+        Ok(None)
+    }
+
+    /// Returns the text of [`System::keep_release`] for the release that is now at `path`.
+    #[doc(hidden)]
+    fn identify_release(&self, _path: &AbsPath) -> Option<String> {
+        None
     }
 
     /// Brings back what [`System::keep_release`] has kept. Returns whether there was anything.

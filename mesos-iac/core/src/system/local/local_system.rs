@@ -606,8 +606,12 @@ impl System for LocalSystem {
         copied.map_err(|error| SystemError::Other(error.to_string()))
     }
 
-    fn keep_release(&self, path: &AbsPath) -> Result<bool> {
+    fn keep_release(&self, path: &AbsPath) -> Result<Option<String>> {
         super::previous::keep(&self.single_files, path)
+    }
+
+    fn identify_release(&self, path: &AbsPath) -> Option<String> {
+        super::previous::identify(path)
     }
 
     fn discard_release(&self, path: &AbsPath) -> Result<()> {

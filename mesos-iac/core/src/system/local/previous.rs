@@ -10,6 +10,7 @@ use crate::model::{FileWrite, Sha256Digest, SystemError, archive_marker};
 use crate::state::STATE_DIRECTORY;
 use crate::words::AbsPath;
 use rustix::fs::{AtFlags, CWD, FileType, Mode};
+use std::os::unix::fs::MetadataExt as _;
 
 type Result<T> = std::result::Result<T, SystemError>;
 
@@ -32,13 +33,22 @@ pub(super) fn find(path: &AbsPath) -> Option<AbsPath> {
     places.find(|place| place.as_path().symlink_metadata().is_ok())
 }
 
+/// Returns a text that tells the release at `path` from others: the marker of an archive, or the inode of a file.
+pub(super) fn identify(path: &AbsPath) -> Option<String> {
+    let metadata = path.as_path().metadata().ok()?;
+    match metadata.is_dir() {
+        true => std::fs::read_to_string(archive_marker(path).ok()?.as_path()).ok(),
+        false => Some(format!("{} {}", metadata.ino(), metadata.len())),
+    }
+}
+
 /// Links a file to its previous release. For a directory, creates an empty one, which the next archive fills with the
-/// entries that it replaces. An existing previous release stays.
-pub(super) fn keep(files: &Files, path: &AbsPath) -> Result<bool> {
+/// entries that it replaces. An existing previous release stays. Returns the identity of the release.
+pub(super) fn keep(files: &Files, path: &AbsPath) -> Result<Option<String>> {
     let action = "keep the previous release of";
     let entry = files.root().look_up_to_change(action, path, TrailingLink::Stay)?;
     let Some([hidden, beside]) = list_places(&entry.path).filter(|_| find(&entry.path).is_none()) else {
-        return Ok(find(&entry.path).is_some());
+        return Ok(find(&entry.path).and_then(|previous| identify(&previous).or_else(|| identify(path))));
     };
 
     match entry.kind() {
@@ -48,11 +58,11 @@ pub(super) fn keep(files: &Files, path: &AbsPath) -> Result<bool> {
         Some(FileType::Directory) if archive_marker(&entry.path)?.as_path().exists() => {
             rustix::fs::mkdirat(&entry, beside.file_name(), Mode::RWXU)
         }
-        _ => return Ok(false),
+        _ => return Ok(None),
     }
     .map_err(|error| kernel_error(action, path, error))?;
     rustix::fs::renameat(&entry, beside.file_name(), CWD, hidden.as_path()).ok();
-    Ok(true)
+    Ok(identify(path))
 }
 
 pub(super) fn discard(files: &Files, path: &AbsPath) -> Result<()> {
