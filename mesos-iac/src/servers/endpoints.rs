@@ -42,7 +42,9 @@ pub struct Port {
 }
 
 impl Endpoint for Port {
-    const IS_PORT: bool = true;
+    fn port_to_open(&self) -> Option<u16> {
+        Some(self.number)
+    }
 }
 
 impl Port {
@@ -154,7 +156,9 @@ pub struct Exporter {
 }
 
 impl Endpoint for Exporter {
-    const IS_PORT: bool = true;
+    fn port_to_open(&self) -> Option<u16> {
+        Some(self.port)
+    }
 }
 
 impl Exporter {

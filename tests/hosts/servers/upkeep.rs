@@ -97,7 +97,13 @@ fn dropped_site_keeps_its_port_until_pruned(host: &Host<'_>) {
         host.outside()
             .succeeds(&format!("timeout 2 bash -c '</dev/tcp/{}/80'", host.address()))
     };
-    host.roles("firewall site").apply();
+    let rule = |port| format!(r#"firewall.rules=["tcp dport {port} accept"]"#);
+    host.roles("firewall site").set(&rule(8081)).apply();
+
+    // Other ports of the table do not wait.
+    host.roles("firewall").set(&rule(8082)).run(&["apply"], 4);
+    host.sh("nft list table inet firewall >/run/table; grep 8082 /run/table && ! grep 8081 /run/table");
+    assert!(is_open());
 
     let dropped = host.roles("firewall");
     dropped
@@ -115,8 +121,7 @@ fn dropped_site_keeps_its_port_until_pruned(host: &Host<'_>) {
     dropped.apply();
 
     // A leaver has no ports, and so holds none.
-    let rule = r#"firewall.rules=["tcp dport 8080 accept"]"#;
-    host.roles("firewall ben").set(rule).apply();
+    host.roles("firewall ben").set(&rule(8080)).apply();
     dropped.apply();
     host.sh("! nft list table inet firewall | grep 8080");
 

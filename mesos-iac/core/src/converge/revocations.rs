@@ -254,15 +254,31 @@ impl<'c> Run<'c, '_> {
         Some(format!("{} waits for a turn or a reboot", delayed.id))
     }
 
-    /// Returns why a change must not close a port of a dropped role.
-    pub(super) fn describe_closing(&self, entry: &Entry, diff: &Diff) -> Option<String> {
-        let (catalog, ledger) = (self.values.catalog, self.store.ledger());
-        let hold = ledger.describe_closing(entry, diff, catalog)?;
-        if !self.options.prune {
+    /// Returns why a change must not close a port of a dropped role. Makes the rest of that change, which may revoke other access.
+    pub(super) fn hold_closing(&mut self, entry: &Entry, diff: &Diff) -> Option<String> {
+        let (hold, rest) = self.store.ledger().describe_closing(entry, diff, self.values.catalog)?;
+        let hold = match self.options.prune {
+            true => self.describe_refused_database()?,
+            false => hold,
+        };
+        if self.is_change_excluded_by_plan(entry) || !self.turns.gate.may_change_now(entry) {
             return Some(hold);
         }
 
-        let orphans = ledger.prunable_orphans(catalog);
+        let result = match call_kind_catching_panics("check", || rest.behavior().check(self.system)) {
+            Ok(Check::NoChange) => return Some(hold),
+            Ok(Check::Change(diff)) => self.take_access(&entry.id, &entry.id, &*rest, &diff, false),
+            Err(error) => Err(error.to_string()),
+        };
+        Some(format!(
+            "{hold}\n{}",
+            result.err().as_deref().unwrap_or("all other rules are in force")
+        ))
+    }
+
+    fn describe_refused_database(&self) -> Option<String> {
+        let catalog = self.values.catalog;
+        let orphans = self.store.ledger().prunable_orphans(catalog);
         let removals = Removals::new(catalog, &orphans, self.store.relations(), self.system);
         let mut databases = orphans.iter().filter(|orphan| is_database(&orphan.id));
         databases.find_map(|orphan| match self.predict_removal(catalog, orphan, &removals) {
@@ -291,24 +307,16 @@ impl<'c> Run<'c, '_> {
         }
 
         self.set_phase(&format!("revoking {}", id.key));
-        if let Err(reason) = self.prepare_revocation(revocation, resource) {
-            return Outcome::Failed(reason);
+        if let Err(reason) = self.take_access(id, &revocation.grantor, resource, &diff, revocation.is_login) {
+            return Outcome::Failed(revocation.describe_failure(&reason));
         }
-        match call_kind_catching_panics("apply", || resource.behavior().apply(self.system, &diff)) {
-            Ok(()) => {
-                if let Ok(entry) = Entry::unmanaged(dyn_clone::clone_box(resource)) {
-                    self.record_written(&entry, &diff);
-                }
-                if is_pruned && let Some(path) = find_leftover(resource, self.system) {
-                    self.emit(Event::Noted(format!(
-                        "{}: {path} stays on the host",
-                        revocation.grantor
-                    )));
-                }
-                Outcome::Changed(diff)
-            }
-            Err(error) => Outcome::Failed(revocation.describe_failure(&error.to_string())),
+        if is_pruned && let Some(path) = find_leftover(resource, self.system) {
+            self.emit(Event::Noted(format!(
+                "{}: {path} stays on the host",
+                revocation.grantor
+            )));
         }
+        Outcome::Changed(diff)
     }
 
     /// Returns a resource whose failure may have left programs with only the old access: one of the same kind, or a
@@ -323,30 +331,38 @@ impl<'c> Run<'c, '_> {
         failed.map(|(_, root)| (*root).clone()).min()
     }
 
-    fn prepare_revocation(&mut self, revocation: &Revocation, resource: &dyn Resource) -> Result<(), String> {
+    /// Records and makes a change that takes access of `grantor` away. Reports show it as `id`.
+    fn take_access(
+        &mut self,
+        id: &ResourceId,
+        grantor: &ResourceId,
+        resource: &dyn Resource,
+        diff: &Diff,
+        is_login: bool,
+    ) -> Result<(), String> {
         self.prepare_removal(&Orphan {
-            id: revocation.id.clone(),
+            id: id.clone(),
             ownership: Ownership::Created,
             inverse: Inverse::from_resource(resource),
         })?;
 
-        let account = self
-            .store
-            .ledger()
-            .owned
-            .get(&revocation.grantor)
-            .filter(|_| revocation.is_login);
+        let account = self.store.ledger().owned.get(grantor).filter(|_| is_login);
         let mut records = Vec::from_iter((!self.has_changes).then_some(LedgerRecord::Began));
-        records.extend(account.map(|owned| owned.record_revocation(&revocation.grantor)));
+        records.extend(account.map(|owned| owned.record_revocation(grantor)));
         let recorded = self
             .store
-            .record_push([&revocation.grantor])
+            .record_push([grantor])
             .and_then(|()| self.store.promise(records));
         recorded.map_err(|error| error.to_string())?;
 
         self.has_changes = true;
-        self.store
-            .add_to_history(LogEntry::Changing(vec![revocation.id.to_string()]));
+        self.store.add_to_history(LogEntry::Changing(vec![id.to_string()]));
+
+        let applied = call_kind_catching_panics("apply", || resource.behavior().apply(self.system, diff));
+        applied.map_err(|error| error.to_string())?;
+        if let Ok(entry) = Entry::unmanaged(dyn_clone::clone_box(resource)) {
+            self.record_written(&entry, diff);
+        }
         Ok(())
     }
 

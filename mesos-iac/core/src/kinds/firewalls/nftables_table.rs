@@ -290,16 +290,41 @@ impl Access for NftablesTable {
         true
     }
 
-    fn closes_port(&self, diff: &Diff) -> bool {
-        let Some(change) = diff.change(&format!("{} content", self.path_with_extension("nft"))) else {
-            return false;
-        };
+    fn spare_ports(&self, diff: &Diff, ports: &[u16]) -> Option<Box<dyn Resource>> {
+        let change = diff.change(&format!("{} content", self.path_with_extension("nft")))?;
         let (Shown::Text(old), Shown::Text(new)) = (&change.from, &change.to) else {
-            return false;
+            return None;
         };
-        let mut rules = old.lines().filter_map(|line| line.split('#').next()).map(str::trim);
-        rules.any(|rule| rule.contains("dport") && rule.ends_with("accept") && !new.contains(rule))
+        let mut table = self.clone();
+        let rules = table.files.first_mut()?;
+        *rules = rules
+            .with_edited_content(keep_openings(old, new, ports)?.as_bytes(), None)
+            .ok()?;
+        Some(Box::new(table))
     }
+}
+
+/// Returns `new` with the rules of `old` that open one of `ports`, or `None` if it lacks no such rule. Each stays behind
+/// the last unique line before it that both texts have.
+fn keep_openings(old: &str, new: &str, ports: &[u16]) -> Option<String> {
+    let mut lines: Vec<&str> = new.lines().collect();
+    let (count, mut place) = (lines.len(), 0);
+    for line in old.lines() {
+        let rule = line.split('#').next().unwrap_or_default().trim();
+        let numbers = rule.split_once("dport").filter(|_| rule.ends_with("accept"));
+        let mut numbers = numbers
+            .into_iter()
+            .flat_map(|(_, rest)| rest.split([' ', ',', '{', '}']));
+        let mut positions = (0..lines.len()).filter(|index| lines[*index] == line);
+
+        if !new.contains(rule) && numbers.any(|word| word.parse().is_ok_and(|port| ports.contains(&port))) {
+            lines.insert(place, line);
+            place += 1;
+        } else if let (Some(position), None) = (positions.next(), positions.next()) {
+            place = position + 1;
+        }
+    }
+    (lines.len() > count).then(|| lines.join("\n") + "\n")
 }
 
 impl Converge for NftablesTable {

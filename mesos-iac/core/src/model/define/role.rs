@@ -156,8 +156,10 @@ pub trait Declares {
     note = "add `impl Endpoint for {Self} {{}}`"
 )]
 pub trait Endpoint: Any + fmt::Debug + Clone + Send + Sync {
-    /// True if a firewall opens a port for the endpoint. After its role is dropped, only `--prune` closes ports.
-    const IS_PORT: bool = false;
+    /// Returns the port that a firewall opens for the endpoint. After its role is dropped, only `--prune` closes that port.
+    fn port_to_open(&self) -> Option<u16> {
+        None
+    }
 }
 
 /// An object-safe form of [`Endpoint`], so that endpoints of different types can be stored in one list.
@@ -172,7 +174,7 @@ pub struct EndpointInstance {
     pub host: usize,
     /// The qualified name of the exposing role, with its instance.
     pub(crate) role: &'static str,
-    pub(crate) is_port: bool,
+    pub(crate) port: Option<u16>,
     endpoint: Arc<dyn AnyEndpoint>,
 }
 
@@ -181,7 +183,7 @@ impl EndpointInstance {
         Self {
             host,
             role,
-            is_port: E::IS_PORT,
+            port: endpoint.port_to_open(),
             endpoint: Arc::new(endpoint),
         }
     }

@@ -37,10 +37,10 @@ pub trait Access {
         false
     }
 
-    /// Returns whether a change of such a resource closes a port.
+    /// If a change of such a resource closes one of `ports`, returns a resource that makes the rest of that change.
     #[doc(hidden)]
-    fn closes_port(&self, _diff: &Diff) -> bool {
-        false
+    fn spare_ports(&self, _diff: &Diff, _ports: &[u16]) -> Option<Box<dyn Resource>> {
+        None
     }
 
     /// Returns a replacement for this revocation, if the object on the host has more than access.

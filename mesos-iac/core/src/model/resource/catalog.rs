@@ -49,8 +49,8 @@ pub struct RoleShare {
     pub(crate) instances: usize,
     /// The resources of the role whose grants serve programs.
     pub(crate) serving: BTreeSet<ResourceId>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_ports: bool,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) ports: BTreeSet<u16>,
 }
 
 /// A resource with its dependencies.

@@ -11,9 +11,9 @@ pub struct Granted {
     pub(crate) grants: BTreeMap<String, StoredGrant>,
     /// The role of a resource whose grants serve programs, with the number of its instances.
     pub(crate) role: Option<(String, usize)>,
-    /// The roles whose ports the resource may open.
+    /// The ports that the resource may open, each after its role.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) admitted: Vec<String>,
+    pub(crate) admitted: Vec<(String, u16)>,
     pub(crate) is_only_access: bool,
     /// True if an earlier release has managed the resource, and may have given more.
     pub(crate) is_partial: bool,
@@ -46,17 +46,28 @@ impl Granted {
 }
 
 impl Ledger {
-    /// Returns why only `--prune` may make a change: it closes a port, and a role with ports has been dropped.
-    pub(crate) fn describe_closing(&self, entry: &Entry, diff: &Diff, catalog: &Catalog) -> Option<String> {
-        let admitted = &self.granted.get(&entry.id)?.admitted;
-        let role = admitted.iter().find(|role| !catalog.roles.contains_key(*role))?;
-        let closes = entry.resource.behavior().access()?.closes_port(diff);
-        (closes && !self.orphans(catalog).is_empty()).then(|| {
-            format!(
-                "the role {role} is no longer declared, but its programs may still need a port that this change \
-                 closes; declare the role again, or close the port with `--prune`"
-            )
-        })
+    /// Returns why only `--prune` may make a change, if it closes a port of a dropped role. The resource in the result
+    /// makes the rest of the change.
+    pub(crate) fn describe_closing(
+        &self,
+        entry: &Entry,
+        diff: &Diff,
+        catalog: &Catalog,
+    ) -> Option<(String, Box<dyn Resource>)> {
+        let admitted = self.granted.get(&entry.id)?.admitted.iter();
+        let dropped: Vec<_> = admitted.filter(|(role, _)| !catalog.roles.contains_key(role)).collect();
+        let access = entry.resource.behavior().access()?;
+        let (role, _) = dropped
+            .iter()
+            .find(|(_, port)| access.spare_ports(diff, &[*port]).is_some())?;
+
+        let hold = format!(
+            "the role {role} is no longer declared, but its programs may still need a port that this change closes; \
+             declare the role again, or close the port with `--prune`"
+        );
+        let ports: Vec<u16> = dropped.iter().map(|(_, port)| *port).collect();
+        let rest = access.spare_ports(diff, &ports)?;
+        (!self.orphans(catalog).is_empty()).then_some((hold, rest))
     }
 
     /// Returns the record that adds the grants of a declared resource. `is_known` is true if a run has already applied
@@ -75,8 +86,9 @@ impl Ledger {
         let role = roles.find(|(_, role)| role.serving.contains(&entry.id));
         let role = role.map(|(name, role)| (name.clone(), role.instances));
         let admits = access.is_some_and(Access::admits_to_endpoints);
-        let admitted = catalog.roles.iter().filter(|(_, role)| admits && role.has_ports);
-        let admitted: Vec<_> = admitted.map(|(name, _)| name.clone()).collect();
+        let admitted = catalog.roles.iter().filter(|_| admits);
+        let admitted = admitted.flat_map(|(name, role)| role.ports.iter().map(|port| (name.clone(), *port)));
+        let admitted: Vec<_> = admitted.collect();
         if is_known
             && earlier
                 .is_some_and(|earlier| !earlier.is_partial && earlier.role == role && earlier.admitted == admitted)
