@@ -58,7 +58,10 @@ pub(super) const STORIES: &[Story] = &[
         Sh("test $(stat -c %U:%G /home/gone) = UNKNOWN:UNKNOWN; userdel -r newcomer"),
         define![group("newcomers")],
         Apply,
-        Sh("test $(stat -c %G /home/gone) = UNKNOWN"),
+        Sh("test $(stat -c %G /home/gone) = UNKNOWN; useradd -m -u 2500 back; userdel back"),
+        define![user("back"), user("fixed").uid(3004)],
+        Apply,
+        Sh("test $(stat -c %G /home/gone) = UNKNOWN; test $(stat -c %U:%G /home/back) = back:back"),
     ]),
     ("replaced_key_is_gone", &[
         Sh("useradd -m kim; install -d -o kim /home/kim/.ssh; ssh-keygen -qN '' -C own -t ed25519 -f /run/own

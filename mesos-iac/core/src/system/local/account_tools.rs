@@ -37,12 +37,12 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
     }
     if change.system {
         tool.add_flag("--system");
-    } else if change.uid.is_none() {
+    } else {
         let home = change
             .home
             .as_ref()
             .map_or_else(|| format!("/home/{name}"), ToString::to_string);
-        avoid_ids_of_removed_users(&mut tool, accounts, Path::new(&home));
+        avoid_ids_of_removed_users(&mut tool, accounts, Path::new(&home), change.uid);
     }
     tool.add_flag(if change.create_home {
         "--create-home"
@@ -53,23 +53,27 @@ pub(super) fn create_user(accounts: &Accounts, name: &str, change: &AccountChang
 }
 
 /// Keeps a new user from owning the home that a removed user has left. A user who returns to `home` gets the old ID.
-fn avoid_ids_of_removed_users(tool: &mut ToolCommand, accounts: &Accounts, home: &Path) {
+fn avoid_ids_of_removed_users(tool: &mut ToolCommand, accounts: &Accounts, home: &Path, declared: Option<u32>) {
     let homes = list_other_homes(home);
     let list_owners = |paths| list_unused_ids("UID", paths, Metadata::uid, |uid| accounts.user_name(uid));
     let (taken, own) = (list_owners(&homes), [home.to_owned()]);
+    let former = list_owners(&own).pop().filter(|uid| !taken.contains(uid));
 
-    if let Some(uid) = list_owners(&own).pop().filter(|uid| !taken.contains(uid)) {
-        tool.add_option("--uid", &uid.to_string());
-    } else if let Some(highest) = taken.iter().max() {
-        tool.add_option("--key", &format!("UID_MIN={}", highest + 1));
+    match (declared, former, taken.iter().max()) {
+        (None, Some(uid), _) => tool.add_option("--uid", &uid.to_string()),
+        (None, None, Some(highest)) => tool.add_option("--key", &format!("UID_MIN={}", highest + 1)),
+        _ => {}
     }
-    avoid_ids_of_removed_groups(tool, accounts, &homes);
+    avoid_ids_of_removed_groups(tool, accounts, &homes, declared.or(former));
 }
 
-/// Keeps the members of a new group out of the homes that removed users have left.
-fn avoid_ids_of_removed_groups(tool: &mut ToolCommand, accounts: &Accounts, homes: &[PathBuf]) {
+/// Keeps the members of a new group out of the homes that removed users have left. `useradd` takes the ID `preferred` if no
+/// group has it.
+fn avoid_ids_of_removed_groups(tool: &mut ToolCommand, accounts: &Accounts, homes: &[PathBuf], preferred: Option<u32>) {
     let taken = list_unused_ids("GID", homes, Metadata::gid, |gid| accounts.group_name(gid));
-    if let Some(highest) = taken.iter().max() {
+    let is_free =
+        |gid: u32| !taken.contains(&gid) && accounts.group_name(gid).is_ok_and(|name| name == gid.to_string());
+    if let Some(highest) = taken.iter().max().filter(|_| !preferred.is_some_and(is_free)) {
         tool.add_option("--key", &format!("GID_MIN={}", highest + 1));
     }
 }
@@ -134,7 +138,12 @@ pub(super) fn create_group(accounts: &Accounts, name: &str, gid: Option<u32>, sy
     if system {
         tool.add_flag("--system");
     } else if gid.is_none() {
-        avoid_ids_of_removed_groups(&mut tool, accounts, &list_other_homes(&Path::new("/home").join(name)));
+        avoid_ids_of_removed_groups(
+            &mut tool,
+            accounts,
+            &list_other_homes(&Path::new("/home").join(name)),
+            None,
+        );
     }
     tool.run(name)
 }
