@@ -364,6 +364,9 @@ impl<'c> Run<'c, '_> {
             return self.revert_turn(&roles, catalog);
         }
         self.pause_stopped_services();
+        for id in self.turns.gate.late.keys() {
+            self.values.refreshed_early.remove(id);
+        }
         self.turns.gate.grant(roles.into_iter().collect_tree());
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
         // changed while they waited.
