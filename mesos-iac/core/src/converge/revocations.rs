@@ -267,7 +267,9 @@ impl<'c> Run<'c, '_> {
 
         let result = match call_kind_catching_panics("check", || rest.behavior().check(self.system)) {
             Ok(Check::NoChange) => return Some(hold),
-            Ok(Check::Change(diff)) => self.take_access(&entry.id, &entry.id, &*rest, &diff, false),
+            Ok(Check::Change(diff)) => self
+                .journal_refreshes_of_removal(&entry.id)
+                .and_then(|_| self.take_access(&entry.id, &entry.id, &*rest, &diff, false)),
             Err(error) => Err(error.to_string()),
         };
         Some(format!(

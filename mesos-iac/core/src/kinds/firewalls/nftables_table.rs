@@ -305,26 +305,38 @@ impl Access for NftablesTable {
 }
 
 /// Returns `new` with the rules of `old` that open one of `ports`, or `None` if it lacks no such rule. Each stays behind
-/// the last unique line before it that both texts have.
+/// the last line before it that both texts have equally often.
 fn keep_openings(old: &str, new: &str, ports: &[u16]) -> Option<String> {
-    let mut lines: Vec<&str> = new.lines().collect();
+    let (old_lines, mut lines): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
+    let find = |lines: &[&str], line| Vec::from_iter((0..lines.len()).filter(|index| lines[*index] == line));
     let (count, mut place) = (lines.len(), 0);
-    for line in old.lines() {
-        let rule = line.split('#').next().unwrap_or_default().trim();
-        let numbers = rule.split_once("dport").filter(|_| rule.ends_with("accept"));
-        let mut numbers = numbers
-            .into_iter()
-            .flat_map(|(_, rest)| rest.split([' ', ',', '{', '}']));
-        let mut positions = (0..lines.len()).filter(|index| lines[*index] == line);
 
-        if !new.contains(rule) && numbers.any(|word| word.parse().is_ok_and(|port| ports.contains(&port))) {
+    for (index, line) in old_lines.iter().copied().enumerate() {
+        let rule = line.split('#').next().unwrap_or_default().trim();
+        if may_open(rule, ports) && !new.contains(rule) {
             lines.insert(place, line);
             place += 1;
-        } else if let (Some(position), None) = (positions.next(), positions.next()) {
-            place = position + 1;
+            continue;
+        }
+        let (before, now) = (find(&old_lines, line), find(&lines, line));
+        if before.len() == now.len() {
+            place = now[before.partition_point(|position| *position < index)] + 1;
         }
     }
     (lines.len() > count).then(|| lines.join("\n") + "\n")
+}
+
+/// Returns whether a rule accepts one of `ports`, or names its ports without numbers.
+fn may_open(rule: &str, ports: &[u16]) -> bool {
+    let Some((_, rest)) = rule.split_once("dport").filter(|_| rule.ends_with("accept")) else {
+        return false;
+    };
+    let parse = |word: &str| {
+        let (first, last) = word.split_once('-').unwrap_or((word, word));
+        Some(first.parse::<u16>().ok()?..=last.parse().ok()?)
+    };
+    let ranges: Vec<_> = rest.split([' ', ',', '{', '}']).filter_map(parse).collect();
+    ranges.is_empty() || ranges.iter().any(|range| ports.iter().any(|port| range.contains(port)))
 }
 
 impl Converge for NftablesTable {
@@ -483,6 +495,22 @@ impl Verification for NftablesTable {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn kept_opening_stays_behind_its_denial() {
+        let chains = |rules: &str| {
+            format!("a {{\nip saddr 192.0.2.1 drop\n{rules}}}\nb {{\nip saddr 192.0.2.1 drop\n{rules}}}\n")
+        };
+        for ports in ["80", "70-90", "{ 22, 80 }", "http", "@web"] {
+            let kept = format!("tcp dport {ports} accept\n");
+            let old = chains(&format!("tcp dport 25 accept\n{kept}"));
+            assert_eq!(keep_openings(&old, &chains(""), &[80]), Some(chains(&kept)));
+        }
+        assert_eq!(
+            keep_openings(&chains("tcp dport 25 accept\n"), &chains(""), &[80]),
+            None
+        );
+    }
 
     #[test]
     fn rules_cannot_leave_their_table() {
