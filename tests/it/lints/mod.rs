@@ -326,6 +326,16 @@ fn allowed_finding_is_listed_with_its_reason() {
 }
 
 #[test]
+fn drop_in_needs_no_declared_directory() {
+    let files = [(
+        "/etc/systemd/system/app.service.d/limits.conf",
+        "[Service]\nLimitNOFILE=4096\n",
+    )];
+    let findings = findings(&cluster_with_files(files).build().unwrap());
+    assert!(findings.found.is_empty(), "{:#?}", findings.found);
+}
+
+#[test]
 fn allowance_for_another_resource_hides_nothing() {
     let cluster = cluster_with_files([("/etc/motd", "hello\r\n"), ("/etc/issue", "hello\r\n")])
         .allow_for(&lint::CRLF_LINES, "file[/etc/motd]", "for a terminal of 1983")

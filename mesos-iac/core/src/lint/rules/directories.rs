@@ -163,6 +163,9 @@ fn created_path(entry: &Entry) -> Option<(&AbsPath, bool)> {
 /// Returns the directory that must exist for a resource whose key is the path that it writes. Custom kinds may create
 /// the directory themselves.
 fn required_directory(host: &LintHost<'_>, entry: &Entry) -> Option<AbsPath> {
+    if entry.as_kind().and_then(File::drop_in_directory).is_some() {
+        return None;
+    }
     if let Some((path, _)) = created_path(entry) {
         return path.parent();
     }
@@ -172,7 +175,6 @@ fn required_directory(host: &LintHost<'_>, entry: &Entry) -> Option<AbsPath> {
     let needs_none = resource.is::<DpkgDivert>()
         || resource.is::<Mount>()
         || resource.is::<Swap>()
-        || resource.downcast_ref().and_then(File::drop_in_directory).is_some()
         || resource.is::<SshKeyPair>() && parent.file_name() == ".ssh";
     let is_home = parent
         .as_str()
