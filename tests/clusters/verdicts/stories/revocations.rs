@@ -211,9 +211,12 @@ pub(super) const STORIES: &[Story] = &[
         Apply,
         Sh("export PGPASSWORD=hunter2; ask='psql -h 127.0.0.1 -U clerk shop -c'; $ask 'TABLE own'; not $ask 'TABLE orders'
             pg 'DROP TABLE own' shop"),
+        Sh("systemd-run -qu pg-session -E PGPASSWORD=hunter2 psql -h 127.0.0.1 -U clerk shop -c 'SELECT pg_sleep(600)'
+            until pg 'TABLE pg_stat_activity' | grep 'clerk.*pg_sleep'; do systemctl is-active pg-session; sleep 0.1; done"),
         NOTHING,
         Apply,
-        Sh("not env PGPASSWORD=hunter2 psql -h 127.0.0.1 -U clerk shop -c 'SELECT 1'"),
+        Sh("not env PGPASSWORD=hunter2 psql -h 127.0.0.1 -U clerk shop -c 'SELECT 1'
+            timeout 9 sh -c 'while systemctl is-active pg-session; do sleep 0.1; done'"),
         PRUNE,
         Sh("test -z \"$(pg \"SELECT 1 FROM pg_roles WHERE rolname = 'clerk'\")\"; systemctl stop postgresql"),
     ]),

@@ -302,9 +302,15 @@ impl Converge for PostgresUser {
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         let client = self.server.client(Postgres::ADMIN)?;
         let name = Postgres::quote_identifier(&self.name);
+        // A session outlasts the login of its user. That of a dropped user has no name.
+        let end_sessions = format!(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usesysid IS NOT NULL \
+             AND (usename IS NULL OR usename = {}) AND pid <> pg_backend_pid()",
+            Postgres::quote_string(&self.name)
+        );
         if !self.present {
             self.revoke_last_privileges(system)?;
-            return client.execute(system, &[format!("DROP ROLE {name}")]);
+            return client.execute(system, &[format!("DROP ROLE {name}"), end_sessions]);
         }
         let secret = self
             .password
@@ -351,6 +357,8 @@ impl Converge for PostgresUser {
             }
         }
         statements.push("COMMIT".to_owned());
+        let loses_login = diff.has("login") && self.attributes.get("login") == Some(&false);
+        statements.extend(loses_login.then_some(end_sessions));
         client
             .execute(system, &statements)
             .map_err(|error| redact_hash(error, verifier.as_deref()))?;
