@@ -18,7 +18,31 @@ fn site(answer: &str) -> mesos_iac::FileBuilder {
     file("/etc/nginx/conf.d/a.conf").content(format!("server {{ listen 127.0.0.1:8080; return 200 {answer}; }}\n"))
 }
 
+fn tuning(line: &str) -> mesos_iac::FileBuilder {
+    file("/etc/postgresql/15/main/conf.d/site.conf").content(format!("{line}\n"))
+}
+
 pub(super) const STORIES: &[Story] = &[
+    (
+        "setting_that_postgres_ignores_fails_the_run",
+        &[
+            Sh("packages postgresql; systemctl start postgresql; pg 'ALTER SYSTEM SET shared_buffers = 999'"),
+            define![tuning("work_mem = 16MB"), service("postgresql").running()],
+            Apply,
+            define![tuning("work_mem = 16XB"), service("postgresql").running()],
+            Run("apply", 4, "site.conf:1: work_mem"),
+            Sh("systemctl restart postgresql; test $(pg 'SHOW work_mem') = 16MB"),
+            define![tuning("max_wal_senders = 5"), service("postgresql").running()],
+            Run("apply", 4, "only a restart applies it"),
+            Run("apply", 4, "so the service runs with its previous settings"),
+            super::Step::Define(|cx| {
+                let file = cx.add(tuning("max_wal_senders = 5"));
+                cx.add(service("postgresql").running().restart_on(file));
+            }),
+            Apply,
+            Sh("test $(pg 'SHOW max_wal_senders') = 5; systemctl stop postgresql"),
+        ],
+    ),
     (
         "service_follows_its_unit",
         &[

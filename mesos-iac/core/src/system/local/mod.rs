@@ -38,6 +38,7 @@ mod interfaces;
 pub(super) mod letter_case;
 mod local_system;
 mod package_manager;
+mod postgres_reload;
 #[cfg(test)]
 pub(crate) mod prerequisites;
 mod previous;

@@ -3,6 +3,7 @@
 
 use super::bus_message::Value;
 use super::idle::{ContextSwitchSnapshot, Readiness};
+use super::postgres_reload::find_ignored_settings;
 use super::systemd::{
     AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, run_diagnostic,
     since_option,
@@ -230,6 +231,14 @@ impl<'w> Watch<'w> {
             return Err(SystemError::Other(format!(
                 "{}\n{hint}",
                 self.error("started no worker")
+            )));
+        }
+        if self.disturbance == Disturbance::Reload
+            && let Some(lines) = self.sample()?.main_process.and_then(find_ignored_settings)
+        {
+            return Err(SystemError::Other(format!(
+                "{} ignores these settings:\n{lines}",
+                self.unit
             )));
         }
         match self.disturbance == Disturbance::Reload && self.reports_failed_reload()? {
