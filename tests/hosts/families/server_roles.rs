@@ -57,7 +57,12 @@ fn roles_work_on_debian_and_rocky(debian: &Host<'_>) {
 
     // A process of the user must not keep the account open.
     debian.sh("systemd-run --quiet --uid ben sleep infinity");
-    converge(&program.with_env_var("STAGE", "changed"));
+    let changed = program.with_env_var("STAGE", "changed");
+    changed
+        .run(&["apply"], 4)
+        .assert_output_contains("may still need a port");
+    changed.run(&["apply", "--prune"], 0);
+    changed.run(&["apply", "--detailed-exitcode"], 0);
     for (host, other) in [(debian, rocky), (rocky, debian)] {
         assert!(
             run_over_ssh(host, &["-l", "anna.b", "-p", "2222"], "true")
