@@ -134,8 +134,8 @@ pub(super) const STORIES: &[Story] = &[
         define![cloned(3), runner("code", "/srv/code/bin/app"), service("code").running()],
         Run("apply", 0, ""),
         // The filter stops Git when it writes the file of the third commit, and so has deleted that of the second.
-        Sh(r#"cd /srv/code; echo 'bin/app filter=slow' >.git/info/attributes
-            git config filter.slow.smudge 'tee /run/seen; ! grep -q 9993 /run/seen || { touch /run/returning; sleep 60; }'"#),
+        Sh(r"cd /srv/code; echo 'bin/app filter=slow' >.git/info/attributes
+            git config filter.slow.smudge 'tee /run/seen; ! grep -q 9993 /run/seen || { touch /run/returning; sleep 60; }'"),
         define![cloned(2), runner("code", "/srv/code/bin/app"), service("code").running()],
         KillWhen("test -e /run/returning && rm /srv/code/.git/info/attributes"),
         Sh("pkill -KILL -x git || true; timeout 60 sh -c 'while pgrep -f \"guard-service[s]\"; do sleep 0.1; done'"),

@@ -308,7 +308,11 @@ impl Access for NftablesTable {
 /// the last line before it that both texts have equally often.
 fn keep_openings(old: &str, new: &str, ports: &[u16]) -> Option<String> {
     let (old_lines, mut lines): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
-    let find = |lines: &[&str], line| Vec::from_iter((0..lines.len()).filter(|index| lines[*index] == line));
+    let find = |lines: &[&str], line| {
+        (0..lines.len())
+            .filter(|index| lines[*index] == line)
+            .collect::<Vec<_>>()
+    };
     let (count, mut place) = (lines.len(), 0);
 
     for (index, line) in old_lines.iter().copied().enumerate() {
