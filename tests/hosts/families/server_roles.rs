@@ -61,6 +61,9 @@ fn roles_work_on_debian_and_rocky(debian: &Host<'_>) {
     changed
         .run(&["apply"], 4)
         .assert_output_contains("may still need a port");
+    for host in [debian, rocky] {
+        assert_eq!(request(host, "b.test", "/"), "site a\n", "a removed site is gone");
+    }
     changed.run(&["apply", "--prune"], 0);
     changed.run(&["apply", "--detailed-exitcode"], 0);
     for (host, other) in [(debian, rocky), (rocky, debian)] {
@@ -71,7 +74,6 @@ fn roles_work_on_debian_and_rocky(debian: &Host<'_>) {
         );
         assert!(!run_over_ssh(host, &["-l", "anna.b"], "sudo -n true").status.success());
         assert!(!run_over_ssh(host, &["-l", "ben"], "true").status.success());
-        assert_eq!(request(host, "b.test", "/"), "site a\n", "a removed site is gone");
         assert!(!can_connect(other, host, 443));
         host.sh("runuser -u postgres -- psql -p 5433 -Atc 'SHOW max_connections' | grep -x 60");
     }

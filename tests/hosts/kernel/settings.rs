@@ -9,6 +9,7 @@ pub(super) fn storage_and_modules_survive_a_boot(bed: &Bed) {
         .run("storage,kernel", 1, &["apply"], 4)
         .assert_output_contains("99-protect-links.conf is read later");
     machine.sh("sed -i /protected_regular/d /usr/lib/sysctl.d/99-protect-links.conf");
+    machine.apply("storage,kernel", 1);
     machine
         .apply("storage,kernel", 2)
         .assert_output_contains("but its swap area has not");
