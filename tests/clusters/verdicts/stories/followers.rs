@@ -40,7 +40,41 @@ pub(super) const STORIES: &[Story] = &[
                 cx.add(service("postgresql").running().restart_on(file));
             }),
             Apply,
-            Sh("test $(pg 'SHOW max_wal_senders') = 5; systemctl stop postgresql"),
+            Sh("test $(pg 'SHOW max_wal_senders') = 5"),
+        ],
+    ),
+    (
+        "restart_that_a_person_postpones_fails_no_reload",
+        &[
+            Sh(
+                "cd /etc/postgresql/15/main; rm conf.d/site.conf; systemctl restart postgresql
+            echo 'max_connections = 77' >>postgresql.conf; sleep 0.1",
+            ),
+            define![tuning("work_mem = 8MB"), service("postgresql").running()],
+            Apply,
+            Sh("test $(pg 'SHOW work_mem') = 8MB"),
+            define![tuning("max_wal_senders = 6"), service("postgresql").running()],
+            Run("apply --keep-failed", 4, "only a restart applies it"),
+            Run("apply", 4, "only a restart applies it"),
+            Sh("rm /etc/postgresql/15/main/conf.d/site.conf; systemctl restart postgresql"),
+        ],
+    ),
+    (
+        "reload_of_postgres_is_checked_without_a_login",
+        &[
+            Sh(
+                "sed -i '1i local all postgres reject' /etc/postgresql/15/main/pg_hba.conf
+            systemctl reload postgresql; sleep 0.5; not pg 'SELECT 1'",
+            ),
+            define![tuning("work_mem = 8MB"), service("postgresql").running()],
+            Apply,
+            define![tuning("work_mem = 8XB"), service("postgresql").running()],
+            Run("apply", 4, "contains errors"),
+            define![tuning("max_wal_senders = 6"), service("postgresql").running()],
+            Run("apply", 4, "without restarting"),
+            Sh(
+                "cd /etc/postgresql/15/main; grep 8MB conf.d/site.conf; sed -i 1d pg_hba.conf; systemctl stop postgresql",
+            ),
         ],
     ),
     (

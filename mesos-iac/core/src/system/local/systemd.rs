@@ -57,6 +57,7 @@ pub(super) struct Systemd {
     scans: RecentAnswers<()>,
     /// The services that have failed again while a question waited, so that later questions need not wait.
     pub(super) seen_failing: Mutex<BTreeSet<String>>,
+    pub(super) postgres: super::postgres_reload::PostgresReloads,
 }
 
 impl Systemd {

@@ -3,7 +3,6 @@
 
 use super::bus_message::Value;
 use super::idle::{ContextSwitchSnapshot, Readiness};
-use super::postgres_reload::find_ignored_settings;
 use super::systemd::{
     AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, run_diagnostic,
     since_option,
@@ -234,7 +233,8 @@ impl<'w> Watch<'w> {
             )));
         }
         if self.disturbance == Disturbance::Reload
-            && let Some(lines) = self.sample()?.main_process.and_then(find_ignored_settings)
+            && let Some(main) = self.sample()?.main_process
+            && let Some(lines) = self.systemd.postgres.find_ignored_settings(main)
         {
             return Err(SystemError::Other(format!(
                 "{} ignores these settings:\n{lines}",
