@@ -367,11 +367,7 @@ impl Run<'_, '_> {
             "the host got no turn in the rolling update".to_owned()
         } else {
             let failed = self.failed.values().min()?;
-            let hint = match failed.kind.as_str() == Service::KIND {
-                true => "; if an old service is in its way, declare that one `.disabled().stopped()`",
-                false => "",
-            };
-            format!("{failed} failed, so the replacement of this resource may be missing{hint}")
+            format!("{failed} failed, so the replacement of this resource may be missing")
         })
     }
 

@@ -18,11 +18,33 @@ fn site(answer: &str) -> mesos_iac::FileBuilder {
     file("/etc/nginx/conf.d/a.conf").content(format!("server {{ listen 127.0.0.1:8080; return 200 {answer}; }}\n"))
 }
 
+/// A unit that listens on the port 8095, and then runs the Perl code `rest`.
+fn listener(name: &str, rest: &str) -> mesos_iac::UnitFileBuilder {
+    let listen = "IO::Socket::INET->new(LocalAddr => '127.0.0.1:8095', Listen => 9, ReuseAddr => 1)";
+    let code = format!("my $s = {listen} or die $!; {rest}");
+    unit_file(format!("{name}.service")).exec_start(["/usr/bin/perl", "-MIO::Socket::INET", "-e", &code])
+}
+
 fn tuning(line: &str) -> mesos_iac::FileBuilder {
     file("/etc/postgresql/15/main/conf.d/site.conf").content(format!("{line}\n"))
 }
 
 pub(super) const STORIES: &[Story] = &[
+    (
+        "renamed_service_takes_the_port_with_prune",
+        &[
+            define![listener("former", "sleep"), service("former").running()],
+            Apply,
+            define![listener("broken", "die"), service("broken").running()],
+            Run("apply", 4, "already in use"),
+            Run("apply --prune", 4, "restarted service[former]"),
+            Sh("systemctl is-active former"),
+            define![listener("renamed", "sleep"), service("renamed").running()],
+            Run("apply --prune", 0, "stopped service[former]"),
+            Unchanged,
+            Sh("systemctl is-active renamed; not systemctl cat former; systemctl stop renamed"),
+        ],
+    ),
     (
         "setting_that_postgres_ignores_fails_the_run",
         &[
