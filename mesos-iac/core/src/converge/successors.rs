@@ -8,6 +8,7 @@ use crate::collect::CollectTree as _;
 use crate::kinds::Service;
 use crate::model::{Error, Kind as _, Orphan, Result, UnitAction, full_unit_name};
 use crate::plan::{Planned, Removals};
+use crate::words::ResourceId;
 use std::collections::BTreeSet;
 
 impl Run<'_, '_> {
@@ -17,37 +18,51 @@ impl Run<'_, '_> {
         let is_blocked = change.entry.as_kind::<Service>().is_some()
             && change.diff.has("running")
             && failure.to_string().to_lowercase().contains("already in use");
-        let predecessors = if is_blocked {
-            self.list_services_to_prune()
-        } else {
-            Vec::new()
-        };
-        if predecessors.is_empty() {
+        if !is_blocked {
+            return Err(failure);
+        }
+        // Services start together, so the orphan may have stopped for another one since.
+        let predecessors = self.list_services_to_prune();
+        if predecessors.is_empty() && self.stopped_orphans.is_empty() {
             return Err(failure);
         }
 
-        let system = self.system;
-        let control = |orphan: &Orphan, action| system.control_unit(&full_unit_name(&orphan.id.key), action);
         let stopped = predecessors.iter().try_for_each(|orphan| {
             self.prepare_removal(orphan).map_err(Error::message)?;
-            Ok(control(orphan, UnitAction::Stop)?)
+            self.system
+                .control_unit(&full_unit_name(&orphan.id.key), UnitAction::Stop)?;
+            self.emit(Event::Noted(format!(
+                "stopped {}, so that {} can start",
+                orphan.id, change.entry.id
+            )));
+            Ok(())
         });
-        let context = self.context(change.entry);
-        let result =
-            stopped.and_then(|()| apply_remaining_changes(system, change.entry, &context, &self.options.versions));
+        let (context, versions) = (self.context(change.entry), &self.options.versions);
+        let result = stopped.and_then(|()| apply_remaining_changes(self.system, change.entry, &context, versions));
 
-        for orphan in &predecessors {
-            let note = match result.is_err().then(|| control(orphan, UnitAction::Start)) {
-                None => format!("stopped {}, so that {} can start", orphan.id, change.entry.id),
-                Some(Ok(())) => format!(
-                    "restarted {}, because {} fails without it too",
-                    orphan.id, change.entry.id
-                ),
-                Some(Err(error)) => format!("cannot start {} again: {error}", orphan.id),
-            };
-            self.emit(Event::Noted(note));
+        let ids = predecessors.into_iter().map(|orphan| orphan.id);
+        match result {
+            Ok(()) => self.stopped_orphans.extend(ids),
+            Err(_) => ids.for_each(|id| self.start_orphan(&id)),
         }
         result
+    }
+
+    /// Starts the stopped orphans again that pruning has not removed after all.
+    pub(super) fn start_kept_orphans(&mut self) {
+        for id in std::mem::take(&mut self.stopped_orphans) {
+            if self.store.ledger().is_managed(&id) {
+                self.start_orphan(&id);
+            }
+        }
+    }
+
+    fn start_orphan(&mut self, id: &ResourceId) {
+        let note = match self.system.control_unit(&full_unit_name(&id.key), UnitAction::Start) {
+            Ok(()) => format!("restarted {id}, because it stays"),
+            Err(error) => format!("cannot start {id} again: {error}"),
+        };
+        self.emit(Event::Noted(note));
     }
 
     /// Returns the running services that this run would remove if no resource failed.
