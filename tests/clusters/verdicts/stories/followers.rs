@@ -18,9 +18,9 @@ fn site(answer: &str) -> mesos_iac::FileBuilder {
     file("/etc/nginx/conf.d/a.conf").content(format!("server {{ listen 127.0.0.1:8080; return 200 {answer}; }}\n"))
 }
 
-/// A unit that listens on the port 8095, and then runs the Perl code `rest`.
-fn listener(name: &str, rest: &str) -> mesos_iac::UnitFileBuilder {
-    let listen = "IO::Socket::INET->new(LocalAddr => '127.0.0.1:8095', Listen => 9, ReuseAddr => 1)";
+/// A unit that listens on a port, and then runs the Perl code `rest`.
+fn listener(name: &str, port: u16, rest: &str) -> mesos_iac::UnitFileBuilder {
+    let listen = format!("IO::Socket::INET->new(LocalAddr => '127.0.0.1:{port}', Listen => 9, ReuseAddr => 1)");
     let code = format!("my $s = {listen} or die $!; {rest}");
     unit_file(format!("{name}.service")).exec_start(["/usr/bin/perl", "-MIO::Socket::INET", "-e", &code])
 }
@@ -29,17 +29,37 @@ fn tuning(line: &str) -> mesos_iac::FileBuilder {
     file("/etc/postgresql/15/main/conf.d/site.conf").content(format!("{line}\n"))
 }
 
+fn listen(cx: &mut Cx<'_>, services: &[(&str, u16)]) {
+    for (name, port) in services {
+        cx.add(listener(name, *port, "sleep"));
+        cx.add(service(*name).running());
+    }
+}
+
 pub(super) const STORIES: &[Story] = &[
+    (
+        "services_are_renamed_together",
+        &[
+            super::Step::Define(|cx| listen(cx, &[("api", 8096), ("web", 8097), ("worker", 8098)])),
+            Apply,
+            super::Step::Define(|cx| {
+                listen(cx, &[("api2", 8096), ("web2", 8097)]);
+                cx.add(command(["false"]).creates("/never").after(resource::<Service>("web2")));
+            }),
+            Run("apply --prune", 4, "restarted service[worker]"),
+            Sh("for name in api2 web2 worker; do systemctl is-active $name; done; systemctl stop api2 web2 worker"),
+        ],
+    ),
     (
         "renamed_service_takes_the_port_with_prune",
         &[
-            define![listener("former", "sleep"), service("former").running()],
+            define![listener("former", 8095, "sleep"), service("former").running()],
             Apply,
-            define![listener("broken", "die"), service("broken").running()],
+            define![listener("broken", 8095, "die"), service("broken").running()],
             Run("apply", 4, "already in use"),
             Run("apply --prune", 4, "restarted service[former]"),
             Sh("systemctl is-active former"),
-            define![listener("renamed", "sleep"), service("renamed").running()],
+            define![listener("renamed", 8095, "sleep"), service("renamed").running()],
             Run("apply --prune", 0, "stopped service[former]"),
             Unchanged,
             Sh("systemctl is-active renamed; not systemctl cat former; systemctl stop renamed"),
@@ -63,6 +83,13 @@ pub(super) const STORIES: &[Story] = &[
             }),
             Apply,
             Sh("test $(pg 'SHOW max_wal_senders') = 5"),
+            define![tuning(""), service("postgresql").running()],
+            Run("apply", 4, "max_wal_senders: only a restart"),
+            define![
+                tuning("max_wal_senders = 5\nssl_cert_file = '/missing'"),
+                service("postgresql").running()
+            ],
+            Run("apply", 4, "SSL configuration was not reloaded"),
         ],
     ),
     (

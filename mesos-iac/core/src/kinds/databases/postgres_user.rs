@@ -303,14 +303,15 @@ impl Converge for PostgresUser {
         let client = self.server.client(Postgres::ADMIN)?;
         let name = Postgres::quote_identifier(&self.name);
         // A session outlasts the login of its user. That of a dropped user has no name.
-        let end_sessions = format!(
-            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usesysid IS NOT NULL \
-             AND (usename IS NULL OR usename = {}) AND pid <> pg_backend_pid()",
-            Postgres::quote_string(&self.name)
-        );
+        let end_sessions = |user: &str| {
+            format!(
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usesysid IS NOT NULL \
+                 AND usename IS NOT DISTINCT FROM {user} AND pid <> pg_backend_pid()"
+            )
+        };
         if !self.present {
             self.revoke_last_privileges(system)?;
-            return client.execute(system, &[format!("DROP ROLE {name}"), end_sessions]);
+            return client.execute(system, &[format!("DROP ROLE {name}"), end_sessions("NULL")]);
         }
         let secret = self
             .password
@@ -358,7 +359,7 @@ impl Converge for PostgresUser {
         }
         statements.push("COMMIT".to_owned());
         let loses_login = diff.has("login") && self.attributes.get("login") == Some(&false);
-        statements.extend(loses_login.then_some(end_sessions));
+        statements.extend(loses_login.then(|| end_sessions(&Postgres::quote_string(&self.name))));
         client
             .execute(system, &statements)
             .map_err(|error| redact_hash(error, verifier.as_deref()))?;

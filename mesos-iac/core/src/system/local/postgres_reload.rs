@@ -5,64 +5,109 @@ use crate::model::Sha256Digest;
 use crate::state::STATE_DIRECTORY;
 use crate::state::originals::Originals;
 use crate::words::AbsPath;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
-/// Selects the ignored lines as `FILE|LINE|PROBLEM`, after a row that shows that the query has run.
-const QUERY: &str = "\
-    SELECT '', 0, '' UNION ALL \
-    SELECT sourcefile, sourceline, concat_ws(': ', name, CASE \
-        WHEN name IN (SELECT name FROM pg_settings WHERE pending_restart) THEN 'restart' ELSE error END) \
-    FROM pg_file_settings WHERE error IS NOT NULL UNION ALL \
-    SELECT current_setting('hba_file'), line_number, error FROM pg_hba_file_rules WHERE error NOT LIKE 'hostssl %'";
+/// Selects the time of the last reload, and the settings that await a restart.
+const STATE_QUERY: &str = "\
+    SELECT extract(epoch FROM pg_conf_load_time())::text UNION ALL SELECT name FROM pg_settings WHERE pending_restart";
 
-const NEEDS_RESTART: &str = "only a restart applies it; name the file in `.restart_on(…)`";
+/// Selects the ignored lines as `FILE|LINE|SETTING|ERROR`. Only a setting that needs a restart is named.
+const ERRORS_QUERY: &str = "\
+    SELECT f.sourcefile, f.sourceline, s.name, concat_ws(': ', f.name, f.error) FROM pg_file_settings f \
+    LEFT JOIN pg_settings s ON s.pending_restart \
+        AND (lower(s.name) = lower(f.name) OR f.name IS NULL AND strpos(f.error, s.name) > 0) \
+    WHERE f.error IS NOT NULL UNION ALL \
+    SELECT current_setting('hba_file'), line_number, '', error FROM pg_hba_file_rules WHERE error NOT LIKE 'hostssl %'";
 
-/// The check of the reloads in one run.
-#[derive(Debug)]
-pub(super) struct PostgresReloads {
-    began: SystemTime,
-}
+/// The start of the run.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RunStart(SystemTime);
 
-impl Default for PostgresReloads {
+impl Default for RunStart {
     fn default() -> Self {
-        Self {
-            began: SystemTime::now(),
-        }
+        Self(SystemTime::now())
     }
 }
 
-impl PostgresReloads {
-    /// Returns the ignored lines, if `main` is a server of PostgreSQL.
-    pub(super) fn find_ignored_settings(&self, main: u32) -> Option<String> {
+/// A server before its reload.
+pub(super) struct PostgresReload {
+    main: u32,
+    port: String,
+    socket_directory: String,
+    began: SystemTime,
+    /// The time of the last reload. `None` if the server does not admit `postgres` over its socket.
+    loaded: Option<SystemTime>,
+    /// The settings that already await a restart.
+    pending: Vec<String>,
+}
+
+impl PostgresReload {
+    /// Returns `None` if `main` is no server of PostgreSQL.
+    pub(super) fn prepare(main: u32, began: RunStart) -> Option<Self> {
         // The server runs in its data directory.
         let lock = std::fs::read_to_string(format!("/proc/{main}/cwd/postmaster.pid")).ok()?;
         let [process, _, _, port, directory, ..] = lock.lines().collect::<Vec<_>>()[..] else {
             return None;
         };
-        if process != main.to_string() {
-            return None;
-        }
+        let mut reload = (process == main.to_string()).then(|| Self {
+            main,
+            port: port.to_owned(),
+            socket_directory: directory.to_owned(),
+            began: began.0,
+            loaded: None,
+            pending: Vec::new(),
+        })?;
 
-        let psql = ["psql", "-XAtw", "-h", directory, "-p", port, "-c", QUERY];
-        let words = ["runuser", "-u", "postgres", "--"].into_iter().chain(psql);
-        let lines: Vec<String> = match run_diagnostic(words) {
-            Some(rows) => rows.lines().skip(1).filter_map(|row| self.describe(row)).collect(),
-            None => read_complaints(main)?,
-        };
+        let state = reload.query(STATE_QUERY);
+        let mut rows = state.lines();
+        let seconds = rows
+            .next()
+            .and_then(|row| Duration::try_from_secs_f64(row.parse().ok()?).ok());
+        reload.loaded = seconds.map(|seconds| SystemTime::UNIX_EPOCH + seconds);
+        reload.pending = rows.map(str::to_owned).collect();
+        Some(reload)
+    }
+
+    fn query(&self, sql: &str) -> String {
+        let psql = [
+            "psql",
+            "-XAtw",
+            "-h",
+            &self.socket_directory,
+            "-p",
+            &self.port,
+            "-c",
+            sql,
+        ];
+        run_diagnostic(["runuser", "-u", "postgres", "--"].into_iter().chain(psql)).unwrap_or_default()
+    }
+
+    /// Returns what the server has ignored. Call this after the reload.
+    pub(super) fn find_ignored_settings(&self) -> Option<String> {
+        let rows = self.query(ERRORS_QUERY);
+        let mut lines: Vec<String> = rows.lines().filter_map(|row| self.describe(row)).collect();
+
+        // Only the log tells of certificates, and of anything without a login.
+        let complaints = ["was not reloaded", "contains errors", "without restarting"];
+        let count = if self.loaded.is_some() { 1 } else { complaints.len() };
+        lines.extend(read_log(self.main, &complaints[..count]).unwrap_or_default());
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
 
-    /// Describes a row of [`QUERY`], unless a person's valid setting awaits a restart.
+    /// Describes a row of [`ERRORS_QUERY`], unless a person's valid setting awaits a restart.
     fn describe(&self, row: &str) -> Option<String> {
-        let [file, line, problem] = row.splitn(3, '|').collect::<Vec<_>>()[..] else {
+        let [file, line, name, error] = row.splitn(4, '|').collect::<Vec<_>>()[..] else {
             return Some(row.to_owned());
         };
-        match problem.strip_suffix(": restart") {
-            Some(name) => self
-                .is_from_run(file)?
-                .then(|| format!("{file}:{line}: {name}: {NEEDS_RESTART}")),
-            None => Some(format!("{file}:{line}: {problem}")),
+        if name.is_empty() {
+            return Some(format!("{file}:{line}: {error}"));
         }
+
+        // An old line takes effect if the run has removed a later one.
+        let modified = std::fs::metadata(file).and_then(|file| file.modified()).ok();
+        let is_older_change = self.pending.iter().any(|pending| pending == name) || modified > self.loaded;
+        (!is_older_change || self.is_from_run(file) == Some(true))
+            .then(|| format!("{name}: only a restart applies it; name its file in `.restart_on(…)`"))
     }
 
     /// Returns whether this run or an earlier one has written the current content of a file.
@@ -79,8 +124,8 @@ impl PostgresReloads {
     }
 }
 
-/// Returns the lines on the latest reload from the log of a server that does not admit `postgres` over its socket.
-fn read_complaints(main: u32) -> Option<Vec<String>> {
+/// Returns the lines of the server's log since the latest reload that have one of the `complaints`.
+fn read_log(main: u32, complaints: &[&str]) -> Option<Vec<String>> {
     let collected = std::fs::read_to_string(format!("/proc/{main}/cwd/current_logfiles")).unwrap_or_default();
     let log = match collected.lines().find_map(|line| line.strip_prefix("stderr ")) {
         Some(file) => std::path::Path::new(&format!("/proc/{main}/cwd")).join(file),
@@ -89,10 +134,6 @@ fn read_complaints(main: u32) -> Option<Vec<String>> {
     let end = run_diagnostic(["tail", "-c", "60000", log.to_str().filter(|_| log.is_file())?])?;
 
     let (_, latest) = end.rsplit_once("received SIGHUP")?;
-    let is_complaint = |line: &&str| {
-        ["contains errors", "was not reloaded", "without restarting"]
-            .iter()
-            .any(|words| line.contains(words))
-    };
+    let is_complaint = |line: &&str| complaints.iter().any(|words| line.contains(words));
     Some(latest.lines().filter(is_complaint).map(str::to_owned).collect())
 }

@@ -57,7 +57,7 @@ pub(super) struct Systemd {
     scans: RecentAnswers<()>,
     /// The services that have failed again while a question waited, so that later questions need not wait.
     pub(super) seen_failing: Mutex<BTreeSet<String>>,
-    pub(super) postgres: super::postgres_reload::PostgresReloads,
+    pub(super) began: super::postgres_reload::RunStart,
 }
 
 impl Systemd {

@@ -3,6 +3,7 @@
 
 use super::bus_message::Value;
 use super::idle::{ContextSwitchSnapshot, Readiness};
+use super::postgres_reload::PostgresReload;
 use super::systemd::{
     AUTO_RESTART_STATE, JOURNAL_LINES, SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries, run_diagnostic,
     since_option,
@@ -103,6 +104,7 @@ pub(super) struct Watch<'w> {
     restarts_before: Option<u32>,
     /// The workers before a reload of nginx, which shows its success only by new ones.
     old_workers: Option<Vec<u32>>,
+    postgres: Option<PostgresReload>,
     /// The signs of readiness from before the restart, until the service shows them again.
     awaited_readiness: Option<Readiness>,
     /// True if only a failure counts, because the unit need not keep running.
@@ -183,6 +185,9 @@ impl<'w> Watch<'w> {
                 .filter(reloads_nginx)
                 .map(children_of)
                 .filter(|old| !old.is_empty()),
+            postgres: main
+                .filter(|_| disturbance == Disturbance::Reload)
+                .and_then(|main| PostgresReload::prepare(main, systemd.began)),
             awaited_readiness: main
                 .filter(|_| disturbance == Disturbance::Start && !time.is_zero() && !reports_readiness)
                 .map(|main| Readiness::of(main, &into_text(cgroup))),
@@ -232,10 +237,7 @@ impl<'w> Watch<'w> {
                 self.error("started no worker")
             )));
         }
-        if self.disturbance == Disturbance::Reload
-            && let Some(main) = self.sample()?.main_process
-            && let Some(lines) = self.systemd.postgres.find_ignored_settings(main)
-        {
+        if let Some(lines) = self.postgres.as_ref().and_then(PostgresReload::find_ignored_settings) {
             return Err(SystemError::Other(format!(
                 "{} ignores these settings:\n{lines}",
                 self.unit
