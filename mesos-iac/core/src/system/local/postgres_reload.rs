@@ -87,7 +87,7 @@ impl PostgresReload {
         let rows = self.query(ERRORS_QUERY);
         let mut lines: Vec<String> = rows.lines().filter_map(|row| self.describe(row)).collect();
 
-        // Only the log tells of certificates, and of anything without a login.
+        // Only the log reports a rejected certificate. Without a login, it is the source for all errors.
         let complaints = ["was not reloaded", "contains errors", "without restarting"];
         let count = if self.loaded.is_some() { 1 } else { complaints.len() };
         lines.extend(read_log(self.main, &complaints[..count]).unwrap_or_default());
