@@ -101,7 +101,7 @@ const scenarios = {
     await page.uncheck('#whole');
     await expectCount('.node:not(.anchor)', 5);
     await page.check('#whole');
-    await expectCount('.edge.trigger', 2);
+    await expectCount('.edge.trigger', 3);
     await page.click('.node.refresh');
     await expectTexts('summary code', ['service[shop]']);
     await page.click('.node.refresh');
