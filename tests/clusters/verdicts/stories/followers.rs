@@ -85,6 +85,8 @@ pub(super) const STORIES: &[Story] = &[
             Sh("test $(pg 'SHOW max_wal_senders') = 5"),
             define![tuning(""), service("postgresql").running()],
             Run("apply", 4, "max_wal_senders: only a restart"),
+            Run("apply --keep-failed", 4, "max_wal_senders: only a restart"),
+            Run("apply", 4, "max_wal_senders: only a restart"),
             define![
                 tuning("max_wal_senders = 5\nssl_cert_file = '/missing'"),
                 service("postgresql").running()
@@ -121,6 +123,11 @@ pub(super) const STORIES: &[Story] = &[
             Run("apply", 4, "contains errors"),
             define![tuning("max_wal_senders = 6"), service("postgresql").running()],
             Run("apply", 4, "without restarting"),
+            Sh(
+                "cd /etc/postgresql/15/main; echo 'log_destination = syslog' >>postgresql.conf
+            systemctl stop postgresql; : >/var/log/postgresql/postgresql-15-main.log; systemctl start postgresql",
+            ),
+            Run("apply", 4, "allow one of them"),
             Sh(
                 "cd /etc/postgresql/15/main; grep 8MB conf.d/site.conf; sed -i 1d pg_hba.conf; systemctl stop postgresql",
             ),

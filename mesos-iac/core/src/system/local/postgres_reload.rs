@@ -5,6 +5,8 @@ use crate::model::Sha256Digest;
 use crate::state::STATE_DIRECTORY;
 use crate::state::originals::Originals;
 use crate::words::AbsPath;
+use std::io::{Read as _, Seek as _, SeekFrom};
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 /// Selects the time of the last reload, and the settings that await a restart.
@@ -18,6 +20,12 @@ const ERRORS_QUERY: &str = "\
         AND (lower(s.name) = lower(f.name) OR f.name IS NULL AND strpos(f.error, s.name) > 0) \
     WHERE f.error IS NOT NULL UNION ALL \
     SELECT current_setting('hba_file'), line_number, '', error FROM pg_hba_file_rules WHERE error NOT LIKE 'hostssl %'";
+
+const UNCONFIRMED: &str = "unknown, because the server admits no `postgres` over its socket and writes no English log to a \
+    file; allow one of them, or name its files in `.restart_on(…)`";
+
+/// Limit on the end of the log that may hold the latest reload.
+const MAX_LOG_BYTES: u64 = 16 << 20;
 
 /// The start of the run.
 #[derive(Debug, Clone, Copy)]
@@ -90,7 +98,10 @@ impl PostgresReload {
         // Only the log reports a rejected certificate. Without a login, it is the source for all errors.
         let complaints = ["was not reloaded", "contains errors", "without restarting"];
         let count = if self.loaded.is_some() { 1 } else { complaints.len() };
-        lines.extend(read_log(self.main, &complaints[..count]).unwrap_or_default());
+        match read_log(self.main, &complaints[..count]) {
+            None if self.loaded.is_none() => return Some(UNCONFIRMED.to_owned()),
+            logged => lines.extend(logged.unwrap_or_default()),
+        }
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
 
@@ -106,8 +117,16 @@ impl PostgresReload {
         // An old line takes effect if the run has removed a later one.
         let modified = std::fs::metadata(file).and_then(|file| file.modified()).ok();
         let is_older_change = self.pending.iter().any(|pending| pending == name) || modified > self.loaded;
-        (!is_older_change || self.is_from_run(file) == Some(true))
-            .then(|| format!("{name}: only a restart applies it; name its file in `.restart_on(…)`"))
+        let stamp = format!("/run/mesos-iac-postgres-{}-{name}", self.main);
+        if is_older_change && self.is_from_run(file) != Some(true) && !Path::new(&stamp).exists() {
+            return None;
+        }
+
+        // The next run finds the setting pending already, and must not take it for a person's.
+        std::fs::write(stamp, "").ok();
+        Some(format!(
+            "{name}: only a restart applies it; name its file in `.restart_on(…)`"
+        ))
     }
 
     /// Returns whether this run or an earlier one has written the current content of a file.
@@ -128,11 +147,15 @@ impl PostgresReload {
 fn read_log(main: u32, complaints: &[&str]) -> Option<Vec<String>> {
     let collected = std::fs::read_to_string(format!("/proc/{main}/cwd/current_logfiles")).unwrap_or_default();
     let log = match collected.lines().find_map(|line| line.strip_prefix("stderr ")) {
-        Some(file) => std::path::Path::new(&format!("/proc/{main}/cwd")).join(file),
+        Some(file) => Path::new(&format!("/proc/{main}/cwd")).join(file),
         None => format!("/proc/{main}/fd/2").into(),
     };
-    let end = run_diagnostic(["tail", "-c", "60000", log.to_str().filter(|_| log.is_file())?])?;
+    let mut file = std::fs::File::open(log.is_file().then_some(log)?).ok()?;
+    let (start, mut end) = (file.metadata().ok()?.len().saturating_sub(MAX_LOG_BYTES), Vec::new());
+    file.seek(SeekFrom::Start(start)).ok()?;
+    file.read_to_end(&mut end).ok()?;
 
+    let end = String::from_utf8_lossy(&end);
     let (_, latest) = end.rsplit_once("received SIGHUP")?;
     let is_complaint = |line: &&str| complaints.iter().any(|words| line.contains(words));
     Some(latest.lines().filter(is_complaint).map(str::to_owned).collect())
