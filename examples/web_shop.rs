@@ -52,7 +52,6 @@ pub fn cluster() -> Result<Cluster> {
         .provider(Heat::new())
         .os(attributes_of("debian").set(Machine::IMAGE, "debian-12"))
         .os(attributes_of("rocky").set(Machine::IMAGE, "rocky-9"))
-        .separate_environments()
         .environment(attributes_of("production"))
         .environment(attributes_of("staging").set(Shop::RELEASE, "1.5.0"))
         .role(Base)

@@ -155,7 +155,7 @@ pub(super) fn find_login(
             Err(not_found(Error::message(message)))
         }
         [(one, _), (two, _), ..] => Err(Error::message(format!(
-            "ambiguous database `{name}`: {} and {} both have it; rename one, or use `.separate_environments()`",
+            "ambiguous database `{name}`: {} and {} both have it; rename one, or put the hosts into environments",
             one.name(),
             two.pool_name().unwrap_or_else(|| two.name())
         ))),

@@ -112,7 +112,7 @@ impl Redis {
                 Err(cx.no_endpoint_of(|_: &Self| true, Error::message(message)))
             }
             [(one, _), (two, _), ..] => Err(Error::message(format!(
-                "ambiguous Redis: {} and {} both have it; keep one, or use `.separate_environments()`",
+                "ambiguous Redis: {} and {} both have it; keep one, or put the hosts into environments",
                 one.name(),
                 two.name()
             ))),

@@ -22,11 +22,11 @@ use crate::agent::{
 use crate::collect::CollectTree as _;
 use crate::compile::CompiledHost;
 use crate::converge::{Event, TurnOutcome, WaitReason, secrets_of_account};
-use crate::coordinator::{Participant, Roster, RunSettings};
+use crate::coordinator::{Participant, Roster, RunSettings, Stages};
 use crate::fleet::verdict::Verdicts;
 use crate::fleet::{
-    Access, FleetEvent, FleetOptions, HostResult, HostTask, LargeTexts, Mirrors, QueuedTask, SandboxRun, SecretError,
-    Stop, run_hosts_with_coordinator,
+    Access, FleetEvent, FleetOptions, HostError, HostResult, HostTask, LargeTexts, Mirrors, QueuedTask, SandboxRun, SecretError,
+    Stop, Traffic, run_hosts_with_coordinator,
 };
 use crate::model::{Catalog, Effect, Entry, UnfitSecret};
 use crate::plan::{Inspection, Plan, SavedPlan, lasting_text};
@@ -158,6 +158,7 @@ pub(super) struct HostRun<'r> {
 /// provide values to them or share a rolling update with them.
 struct HostsAndSecrets<'r> {
     roster: Roster<'r>,
+    settings: RunSettings,
     secrets: Secrets,
     origin: Option<RunOrigin>,
     texts: LargeTexts,
@@ -210,7 +211,7 @@ impl HostRun<'_> {
             .hosts
             .iter()
             .fold(Declared::new(), |all, host| all.host(host.name(), &host.provenance));
-        self.run_on_hosts(&hosts, access, stop, &mut |event| {
+        self.run_in_stages(hosts, access, stop, &mut |event| {
             if let FleetEvent::HostFinished { host, result, .. } = &event
                 && let HostResult::Planned(plan) = result
             {
@@ -319,6 +320,7 @@ impl HostRun<'_> {
         Ok(HostsAndSecrets {
             accounts,
             roster,
+            settings,
             secrets,
             origin,
             texts: LargeTexts::default(),
@@ -351,6 +353,52 @@ impl HostRun<'_> {
             access.login_tests = prepare_login_tests(environment, connection, &access, &selected, confirm.within.0)?;
         }
         Ok(Access { mirrors, ..access })
+    }
+
+    /// Runs one environment after the other, if they have an order.
+    fn run_in_stages<'s>(
+        &'s self,
+        mut hosts: HostsAndSecrets<'s>,
+        access: Access,
+        stop: &Stop,
+        on_event: &mut dyn FnMut(FleetEvent),
+    ) -> Result<(), CliError> {
+        let (session, mode) = (self.session, self.request.mode);
+        let mut stages = Stages::new(&session.cluster, self.hosts, mode, hosts.settings.clone());
+        if !stages.has_several() {
+            return self.run_on_hosts(&hosts, access, stop, on_event);
+        }
+
+        while let Some(stage) = stages.take_next() {
+            for (host, obstacle) in stage.blocked {
+                on_event(FleetEvent::HostFinished {
+                    host: host.clone(),
+                    result: HostResult::Failed(HostError::Blocked {
+                        environment: obstacle.environment,
+                        host: obstacle.host,
+                    }),
+                    traffic: Traffic::default(),
+                });
+            }
+            if stage.hosts.is_empty() {
+                continue;
+            }
+
+            hosts.roster = Roster::new(&session.compiled, &stage.hosts, mode, &stage.settings);
+            self.run_on_hosts(&hosts, access.clone(), stop, &mut |event| {
+                match &event {
+                    FleetEvent::Host { host, event } => stages.record_event(host, event),
+                    FleetEvent::HostFinished {
+                        host,
+                        result: HostResult::Failed(_),
+                        ..
+                    } => stages.record_failure(host),
+                    _ => {}
+                }
+                on_event(event);
+            })?;
+        }
+        Ok(())
     }
 
     fn run_on_hosts(
@@ -656,6 +704,15 @@ impl RunOutput {
                 TurnOutcome::Paused => drop(self.paused.insert(host.clone())),
                 TurnOutcome::Failed(_) | TurnOutcome::Stopped(_) => self.has_failed_turn = true,
             }
+        }
+        if let FleetEvent::HostFinished {
+            host,
+            result: HostResult::Failed(HostError::Blocked { host: earlier, .. }),
+            ..
+        } = event
+            && self.paused.contains(earlier)
+        {
+            self.paused.insert(host.clone());
         }
         // A write error must not stop the run. Store the error for `finish` to return, and write no further events.
         if let (None, Some(reporter)) = (&self.write_error, &mut self.reporter) {

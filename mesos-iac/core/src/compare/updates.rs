@@ -196,7 +196,9 @@ pub(super) fn forecast_updates(
             .into_iter()
             .flat_map(|now| members.intersection(now));
         let staying: Vec<&HostName> = staying.filter(|host| !goes_down(host)).collect();
-        let serving = staying.len() - usize::from(staying.iter().copied().any(takes_turn));
+        // One or two hosts cannot keep a majority during a turn, and `apply` does not ask for one.
+        let is_in_turn = members.len() > 2 && staying.iter().copied().any(takes_turn);
+        let serving = staying.len() - usize::from(is_in_turn);
         let needed = members.len() / 2 + 1;
         comparison.quorums.extend((serving < members.len()).then(|| Quorum {
             group: group.clone(),

@@ -12,6 +12,7 @@ mod in_process;
 mod only;
 mod roster;
 pub(crate) mod rules;
+mod stages;
 mod turns;
 mod values;
 
@@ -21,5 +22,6 @@ pub(crate) use only::{SelectedResourcesByHost, resolve_only_option, validate_onl
 #[cfg(feature = "controller")]
 pub(crate) use roster::Inquiry;
 pub(crate) use roster::{Participant, Roster, RunSettings};
+pub(crate) use stages::Stages;
 #[cfg(feature = "controller")]
 pub(crate) use turns::{RollingUpdateOptions, forecast_turns};

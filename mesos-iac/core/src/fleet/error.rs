@@ -68,6 +68,14 @@ pub enum HostError {
     /// The run stopped after a failure on the named host, and never reached this host.
     #[error("not started: the run stopped after a failure on {0}")]
     StoppedAfter(HostName),
+    /// The named host of an earlier environment has failed, or its update is paused.
+    #[error("not started: environment {environment} goes first, and is incomplete on {host}")]
+    Blocked {
+        /// Name of the earlier environment.
+        environment: String,
+        /// Name of its host.
+        host: HostName,
+    },
     /// A command was still running after its timeout had expired.
     #[error("cannot stop the command, which timed out after {0}: it may still be running")]
     NotEnded(HumanDuration),
@@ -95,6 +103,7 @@ impl HostError {
                 | Self::Request(_)
                 | Self::Stopped
                 | Self::StoppedAfter(_)
+                | Self::Blocked { .. }
         )
     }
 
@@ -115,7 +124,7 @@ impl HostError {
     /// Returns whether the run was stopped before it reached this host.
     #[must_use]
     pub const fn is_stopped(&self) -> bool {
-        matches!(self, Self::Stopped | Self::StoppedAfter(_))
+        matches!(self, Self::Stopped | Self::StoppedAfter(_) | Self::Blocked { .. })
     }
 
     /// Returns lines that describe how the host differs from the saved plan, if the host refused the run for that

@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock};
 /// The context that a rule receives: the compiled cluster with all its hosts.
 pub struct LintCx<'c> {
     cluster: &'c Cluster,
-    deployments: &'c [Deployment],
+    compiled: &'c Compiled,
     hosts: Arc<Vec<LintHost<'c>>>,
     by_name: Arc<HashMap<&'c HostName, usize>>,
     findings: RefCell<Vec<Finding>>,
@@ -84,7 +84,7 @@ impl<'c> LintCx<'c> {
         let hosts: Vec<LintHost<'c>> = hosts.collect();
         Self {
             cluster,
-            deployments: &compiled.deployments,
+            compiled,
             by_name: Arc::new(hosts.iter().map(LintHost::name).zip(0..).collect()),
             hosts: Arc::new(hosts),
             findings: RefCell::default(),
@@ -112,7 +112,11 @@ impl<'c> LintCx<'c> {
     /// Returns the workloads of each scheduler, in the form in which they are sent to the scheduler.
     #[must_use]
     pub const fn deployments(&self) -> &'c [Deployment] {
-        self.deployments
+        self.compiled.deployments.as_slice()
+    }
+
+    pub(super) const fn compiled(&self) -> &'c Compiled {
+        self.compiled
     }
 
     /// Returns the hosts in declaration order, followed by the pools; see [`HostView::pool_name`].

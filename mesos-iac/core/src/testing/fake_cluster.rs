@@ -4,7 +4,7 @@ use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
 use crate::coordinator::{
-    HostContext, HostFailure, Progress, Roster, RunSettings, resolve_only_option, run_in_process, validate_only_option,
+    HostContext, HostFailure, Progress, Roster, RunSettings, Stages, resolve_only_option, run_in_process, validate_only_option,
 };
 use crate::model::run::updates::HostUpdates;
 use crate::model::{Cluster, HostSelection, Problems};
@@ -233,7 +233,7 @@ impl FakeCluster {
         let only = std::mem::take(&mut self.only);
         self.settings.only = resolve_only_option(&self.compiled, &selected, &only);
         selected.retain(|host| only.is_empty() || self.settings.only.contains_key(host.name()));
-        let roster = Roster::new(&self.compiled, &selected, mode, &std::mem::take(&mut self.settings));
+        let mut stages = Stages::new(&self.cluster, &selected, mode, std::mem::take(&mut self.settings));
         self.hosts.values_mut().for_each(|host| host.events.clear());
         let reachable = self.hosts.iter_mut().filter(|(name, _)| !unreachable.contains(*name));
         let reachable: BTreeMap<_, _> = reachable.map(|(name, host)| (name, Mutex::new(host))).collect_tree();
@@ -258,17 +258,33 @@ impl FakeCluster {
             )
         };
         let mut run = FakeRun::default();
-        run_in_process(
-            &roster,
-            self.parallel.get(),
-            || control.clone(),
-            run_host,
-            |host, progress| match progress {
-                Progress::Event(event) => run.events.push((host.clone(), event)),
-                Progress::Finished(Err(error)) => run.errors.push(format!("{host}: {error}")),
-                Progress::Started | Progress::Finished(Ok(())) => {}
-            },
-        );
+        while let Some(stage) = stages.take_next() {
+            run.errors.extend(stage.blocked.iter().map(|(host, obstacle)| {
+                let (environment, earlier) = (&obstacle.environment, &obstacle.host);
+                format!("{host}: not started: environment {environment} goes first, and is incomplete on {earlier}")
+            }));
+
+            let is_selected = |name: &HostName| stage.hosts.iter().any(|host| host.name() == name);
+            run_in_process(
+                &Roster::new(&self.compiled, &stage.hosts, mode, &stage.settings),
+                self.parallel.get(),
+                || control.clone(),
+                run_host,
+                |host, progress| match progress {
+                    Progress::Event(event) => {
+                        stages.record_event(host, &event);
+                        run.events.push((host.clone(), event));
+                    }
+                    Progress::Finished(Err(error)) => {
+                        if is_selected(host) {
+                            stages.record_failure(host);
+                        }
+                        run.errors.push(format!("{host}: {error}"));
+                    }
+                    Progress::Started | Progress::Finished(Ok(())) => {}
+                },
+            );
+        }
         run
     }
 }

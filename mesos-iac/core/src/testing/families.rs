@@ -15,11 +15,11 @@ use crate::model::{Arch, Cluster, ClusterBuilder, Family, Os, host};
 /// ```
 ///
 /// The hosts are `debian` (Debian 12), `redhat` (Rocky Linux 9), `suse` (openSUSE Leap 15.6) and `photon` (Photon OS 5).
-/// Each has an address, and an environment of its own name. The environments are separate, so no role sees another host.
+/// Each has an address, and an environment of its own name, so no role sees another host.
 /// A host without saved facts has the fixed ones of [`test_role!`](crate::test_role), which is the shorter way to test a role.
 #[track_caller]
 pub fn one_host_per_family(families: impl AsRef<[Family]>) -> ClusterBuilder {
-    let mut cluster = Cluster::new("test").separate_environments();
+    let mut cluster = Cluster::new("test");
     cluster.facts.fakes = crate::model::FakeFacts::IfMissing;
     for family in families.as_ref() {
         let (os, address) = match family {

@@ -693,7 +693,7 @@ fn pruning_is_done_one_host_at_a_time() {
 fn groups_and_environments_have_separate_limits() {
     let cluster = |version: &str| {
         let named = settings_with_update(|| RollingUpdate::one_at_a_time().group("other"));
-        let cluster = Cluster::new("apart").set(VERSION, version).separate_environments();
+        let cluster = Cluster::new("apart").set(VERSION, version);
         cluster
             .environment(attributes_of("live"))
             .environment(attributes_of("test"))

@@ -39,12 +39,15 @@ impl Appliance {
     }
 }
 
-/// Attributes for all hosts that are in one environment or run one operating system.
+/// Attributes and roles for all hosts that are in one environment or run one operating system.
 #[derive(Clone)]
 #[must_use = "attributes have no effect until they are passed to `Cluster::new(…).environment(…)` or `.os(…)`"]
 pub struct AttributeGroup {
     pub(crate) name: String,
     pub(crate) at: Location,
+    pub(crate) roles: Vec<RoleInstance>,
+    /// The environments that go directly before this one.
+    pub(crate) after: Vec<String>,
     pub(crate) settings: AttributeSettings,
 }
 
@@ -55,11 +58,26 @@ pub fn attributes_of(name: impl Into<String>) -> AttributeGroup {
     AttributeGroup {
         name: name.into(),
         at: Location::caller(),
+        roles: Vec::new(),
+        after: Vec::new(),
         settings: AttributeSettings::default(),
     }
 }
 
 impl AttributeGroup {
+    /// Assigns a role to all hosts of the group.
+    #[track_caller]
+    pub fn role(mut self, role: impl Role) -> Self {
+        self.roles.push(RoleInstance::assigned_at(role, Location::caller()));
+        self
+    }
+
+    /// Lets the hosts of this environment change only after those of another environment have succeeded.
+    pub fn after(mut self, environment: impl Into<String>) -> Self {
+        self.after.push(environment.into());
+        self
+    }
+
     /// Sets an attribute for all hosts of the group.
     #[track_caller]
     pub fn set<T: AttributeValue>(mut self, key: Key<T>, value: impl IntoValue<T>) -> Self {

@@ -1,6 +1,7 @@
 use super::host::{AttributeSettings, Host, Hosts, IntoHostPattern};
 use super::ignore::{IgnoreRule, ItemPattern};
 use super::pool::Pool;
+use super::selection::{HostSelection, SelectionError};
 use super::windows::DeclaredWindow;
 use crate::collect::CollectTree as _;
 use crate::model::{
@@ -8,7 +9,7 @@ use crate::model::{
     Inventory, Key, Lint, Precedence, Problem, Problems, Result, Role, RoleInstance, Scope, Workload, nearest,
     registry,
 };
-use crate::words::{HostName, HostPattern, Location};
+use crate::words::{HostName, HostPattern, Location, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -20,8 +21,7 @@ pub struct Cluster {
     roles: Vec<RoleInstance>,
     settings: AttributeSettings,
     appliances: BTreeMap<String, Appliance>,
-    environments: BTreeMap<String, AttributeGroup>,
-    pub(in crate::model) separates_environments: bool,
+    pub(super) environments: BTreeMap<String, AttributeGroup>,
     systems: BTreeMap<String, AttributeGroup>,
     /// The named hosts, followed by the pools.
     pub(crate) hosts: Vec<Host>,
@@ -60,10 +60,10 @@ pub struct ClusterBuilder {
     pub(in crate::model) settings: AttributeSettings,
     appliances: Vec<Appliance>,
     environments: Vec<AttributeGroup>,
-    separates_environments: bool,
     systems: Vec<AttributeGroup>,
     hosts: Vec<Host>,
     pools: Vec<Host>,
+    selections: Vec<UsedSelection>,
     allowed: Vec<Allowance>,
     pub(super) ignored: Vec<IgnoreRule>,
     pub(super) reports_unmanaged: bool,
@@ -73,6 +73,21 @@ pub struct ClusterBuilder {
     extensions: Vec<Extension>,
     pub(super) problems: Problems,
     pub(crate) facts: FactsFile,
+}
+
+/// A call of `hosts_matching` or `hosts_in`.
+#[derive(Clone)]
+struct UsedSelection {
+    hosts: Selected,
+    /// Number of hosts that were declared before the call.
+    declared: usize,
+    at: Location,
+}
+
+#[derive(Clone)]
+enum Selected {
+    Matching(HostSelection),
+    Named(BTreeSet<HostName>),
 }
 
 /// The part of a cluster that an imported attribute value belongs to.
@@ -101,7 +116,7 @@ impl Cluster {
             settings: AttributeSettings::default(),
             appliances: Vec::new(),
             environments: Vec::new(),
-            separates_environments: false,
+            selections: Vec::new(),
             systems: Vec::new(),
             hosts: Vec::new(),
             pools: Vec::new(),
@@ -199,22 +214,6 @@ impl Cluster {
             || (0..self.hosts.len()).any(|host| !self.assignments(host, key).is_empty())
     }
 
-    /// Returns whether the host at index `other` is visible to roles on the host at index `from`.
-    pub(in crate::model) fn is_visible(&self, from: usize, other: usize) -> bool {
-        if self.hosts[other].is_pool() {
-            return false;
-        }
-        let [from, other] = [from, other].map(|index| self.hosts[index].environment_name());
-        !self.separates_environments || from.is_none() || other.is_none() || from == other
-    }
-
-    /// Returns the environment of a host if `.separate_environments()` is set, and `None` otherwise.
-    pub(crate) fn environment_if_separated(&self, host: usize) -> Option<&str> {
-        self.hosts[host]
-            .environment_name()
-            .filter(|_| self.separates_environments)
-    }
-
     /// Returns the lints that `.allow(…)` disables on all hosts.
     #[must_use]
     pub fn allowed(&self) -> &[Allowance] {
@@ -232,13 +231,20 @@ impl Cluster {
         self.extensions.iter().filter_map(|extension| extension.downcast_ref())
     }
 
-    /// Returns all roles of a host, whether they are assigned to the whole cluster, to the host's appliance or to the
-    /// host.
+    /// Returns all roles of a host, whether they are assigned to the whole cluster, to the host's appliance, to its
+    /// system, to its environment or to the host.
     pub(crate) fn assigned_roles(&self, host: usize) -> impl Iterator<Item = &RoleInstance> {
         let host = &self.hosts[host];
         let appliance = host.appliance_name().and_then(|name| self.appliances.get(name));
         let appliance_roles = appliance.map_or(&[][..], |appliance| &appliance.roles);
-        self.roles.iter().chain(appliance_roles).chain(&host.roles)
+        let system = host.declared_os().and_then(|os| self.systems.get(&os.id));
+        let environment = host.environment_name().and_then(|name| self.environments.get(name));
+        let group_roles = system.into_iter().chain(environment).flat_map(|group| &group.roles);
+        self.roles
+            .iter()
+            .chain(appliance_roles)
+            .chain(group_roles)
+            .chain(&host.roles)
     }
 
     /// Returns the amendments that cover a host, in the order of precedence, each with the name of its scope.
@@ -515,50 +521,9 @@ impl ClusterBuilder {
         self
     }
 
-    /// Adds the attributes of an environment.
+    /// Adds an environment, with its attributes, its roles and its place in the order.
     pub fn environment(mut self, group: AttributeGroup) -> Self {
         self.environments.push(group);
-        self
-    }
-
-    /// Prevents roles from seeing hosts in other environments. For example, a load balancer in `staging` then never
-    /// finds the app servers of `production`.
-    ///
-    /// With this setting, [`Cx::hosts_with`](crate::model::Cx::hosts_with),
-    /// [`Cx::hosts_where`](crate::model::Cx::hosts_where) and [`Cx::endpoints`](crate::model::Cx::endpoints) return
-    /// only hosts that are in the caller's environment or have no environment. If the caller's host has no environment,
-    /// all hosts remain visible.
-    ///
-    /// ```
-    /// # use mesos_iac::prelude::*;
-    /// # #[derive(Role, Clone)]
-    /// # #[role(name = "app")]
-    /// # #[resource(package("app"))]
-    /// # struct App;
-    /// # #[derive(Role, Clone)]
-    /// # #[role(name = "balancer")]
-    /// # struct Balancer;
-    /// impl Declares for Balancer {
-    ///     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-    ///         let apps: Vec<&str> = cx.hosts_with::<App>().iter().map(|host| host.name().as_str()).collect();
-    ///         cx.add(file("/etc/apps").content(apps.join(" ")));
-    ///         Ok(())
-    ///     }
-    /// }
-    ///
-    /// let compiled = Cluster::new("shop")
-    ///     .separate_environments()
-    ///     .hosts(host("staging-app").environment("staging").role(App))
-    ///     .hosts(host("staging-lb").environment("staging").role(Balancer))
-    ///     .hosts(host("app").environment("production").role(App))
-    ///     .build()?
-    ///     .compile()?;
-    /// let balancer = &compiled.host("staging-lb").unwrap().catalog;
-    /// assert_eq!(balancer.get::<File>("/etc/apps").unwrap().text().unwrap(), "staging-app");
-    /// # Ok::<(), mesos_iac::Error>(())
-    /// ```
-    pub fn separate_environments(mut self) -> Self {
-        self.separates_environments = true;
         self
     }
 
@@ -583,22 +548,21 @@ impl ClusterBuilder {
         self
     }
 
-    /// Applies the closure `change` to each previously declared host that matches the pattern. It is an error if no
-    /// host matches.
+    /// Applies the closure `change` to each host that matches the pattern. It is an error if no host matches, or if a
+    /// matching host is declared after this call.
     ///
-    /// Text can also select hosts as `--limit` does, such as `"role=web and not environment=staging"`. It sees only the
-    /// part of the definition that comes before this call.
+    /// Text can also select hosts as `--limit` does, such as `"role=web and not environment=staging"`.
     #[track_caller]
     pub fn hosts_matching(mut self, pattern: impl IntoHostPattern, mut change: impl FnMut(Host) -> Host) -> Self {
         let selected = pattern.into_host_selection();
         let selected = selected
             .map_err(|message| Box::new(Problem::new(Code::InvalidValue, message)))
             .and_then(|selection| {
-                let selected = match selection.uses_only_names() {
-                    true => selection.select_names(&self.hosts.iter().map(Host::name).collect::<Vec<_>>()),
-                    false => selection.select(&self.clone().assemble().0),
-                };
-                selected.map_err(|error| Box::new(error.into_problem("", &self.hosts)))
+                let selected = self
+                    .select(&selection)
+                    .map_err(|error| Box::new(error.into_problem("", &self.hosts)))?;
+                self.record_selection(Selected::Matching(selection));
+                Ok(selected)
             });
         match selected {
             Ok(selected) => selected
@@ -609,8 +573,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Applies the closure `change` to each previously declared host that is named in `group`, such as a group from an
-    /// inventory. It is an error if `group` has hosts but none of them is declared.
+    /// Applies the closure `change` to each host that is named in `group`, such as a group from an inventory. It is an
+    /// error if `group` has hosts but none of them is declared, or if one of them is declared after this call.
     #[track_caller]
     pub fn hosts_in(mut self, group: impl Into<Hosts>, mut change: impl FnMut(Host) -> Host) -> Self {
         let group = group.into();
@@ -630,8 +594,49 @@ impl ClusterBuilder {
                 *host = change(host.clone());
             }
         }
+        self.record_selection(Selected::Named(members.into_keys().cloned().collect_tree()));
         self.problems.extend(group.problems);
         self
+    }
+
+    fn select(&self, selection: &HostSelection) -> Result<Vec<usize>, SelectionError> {
+        match selection.uses_only_names() {
+            true => selection.select_names(&self.hosts.iter().map(Host::name).collect::<Vec<_>>()),
+            false => selection.select(&self.clone().assemble().0),
+        }
+    }
+
+    #[track_caller]
+    fn record_selection(&mut self, hosts: Selected) {
+        self.selections.push(UsedSelection {
+            hosts,
+            declared: self.hosts.len(),
+            at: Location::caller(),
+        });
+    }
+
+    /// Returns an error if a selection matches hosts that were declared after it. Its closure may borrow from the
+    /// caller, so the builder cannot keep it for them.
+    fn find_missed_hosts(&self, used: &UsedSelection) -> Option<Problem> {
+        let later = used.declared..self.hosts.len();
+        let mut missed = match &used.hosts {
+            _ if later.is_empty() => return None,
+            Selected::Matching(selection) => self.select(selection).ok()?,
+            Selected::Named(names) => (later.clone())
+                .filter(|host| names.contains(self.hosts[*host].name()))
+                .collect(),
+        };
+        missed.retain(|host| later.contains(host));
+
+        let first = &self.hosts[*missed.first()?];
+        let names = fold_names(missed.iter().map(|host| self.hosts[*host].name()));
+        let message = format!("the selection also matches {names}, but comes before that declaration");
+        Some(
+            Problem::new(Code::InvalidValue, message)
+                .at("selected", used.at.clone())
+                .at("declared", first.declared_at().clone())
+                .hint("move the selection below `.hosts(…)`, or narrow it so that it leaves these hosts out"),
+        )
     }
 
     /// Builds the cluster.
@@ -640,10 +645,13 @@ impl ClusterBuilder {
     /// The cluster has no hosts, a host is declared twice, a pattern matches no host, an appliance is unknown, a value
     /// has the wrong type, or an attribute has two types. The error lists all problems that can be found without
     /// compiling.
-    pub fn build(self) -> Result<Cluster> {
+    pub fn build(mut self) -> Result<Cluster> {
         // Two versions of a crate cause many other errors, whose hints would mislead.
         registry::find_duplicate_crates().into_result(())?;
 
+        for used in std::mem::take(&mut self.selections) {
+            self.problems.extend(self.find_missed_hosts(&used));
+        }
         let (cluster, problems) = self.assemble();
         Ok(problems.into_result(cluster)?)
     }
@@ -709,6 +717,7 @@ impl ClusterBuilder {
         let environments = index_by_name("environment", self.environments, |g| (&g.name, &g.at), &mut problems);
         let systems = index_by_name("operating system", self.systems, |g| (&g.name, &g.at), &mut problems);
         check_hosts(&self.hosts, &appliances, &environments, &mut problems);
+        problems.extend(super::environments::check_order(&environments, &systems));
         let cluster = Cluster {
             name: self.name,
             precedence: self.precedence,
@@ -716,7 +725,6 @@ impl ClusterBuilder {
             settings: self.settings,
             appliances,
             environments,
-            separates_environments: self.separates_environments,
             systems,
             hosts: self.hosts,
             host_count,

@@ -250,7 +250,7 @@ impl<'w> ExposeCx<'w> {
     /// Returns the hosts that have the role `R`, in order of declaration.
     #[must_use]
     pub fn hosts_with<R: Role>(&self) -> Vec<HostView<'w>> {
-        self.world.hosts_with::<R>(self.host)
+        self.world.hosts_with::<R>(self.host.into())
     }
 }
 

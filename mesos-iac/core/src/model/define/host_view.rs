@@ -4,10 +4,11 @@ use crate::model::attributes::{computed, usage};
 use crate::model::template::JsonForm;
 use crate::model::variables::Conversion;
 use crate::model::{
-    Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Host, Key, Os, Precedence, Result, Scope,
+    Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Error, Host, Key, Os, Precedence, Result, Scope,
 };
 use crate::words::{HostName, Location};
 use std::fmt;
+use std::net::IpAddr;
 
 /// A host as seen by roles: its declaration and its attributes.
 #[derive(Clone, Copy)]
@@ -99,6 +100,22 @@ impl<'w> HostView<'w> {
                 at,
             }
             .into()
+        })
+    }
+
+    /// Returns the declared address of the host as an IP address.
+    ///
+    /// # Errors
+    /// No address is declared, or it is a name.
+    #[track_caller]
+    pub fn ip(&self) -> Result<IpAddr> {
+        let address = self.addr()?;
+        address.parse().map_err(|_| {
+            Error::message(format!(
+                "invalid address {address:?} of {}: the role needs an IP address; pass that to `.addr(…)`, and the name \
+                 to `.connect(…)`",
+                self.label()
+            ))
         })
     }
 
@@ -283,6 +300,7 @@ impl<'w> HostView<'w> {
         insert("name", (!self.host().is_pool()).then(|| self.label().to_string()));
         insert("address", self.host().address().map(ToOwned::to_owned));
         insert("appliance", self.appliance().map(ToOwned::to_owned));
+        insert("environment", self.environment().map(ToOwned::to_owned));
         insert("os", self.os().map(|os| os.id.clone()));
         insert("os_version", self.os().and_then(|os| os.version.clone()));
         insert("family", self.family().map(|family| family.to_string()));

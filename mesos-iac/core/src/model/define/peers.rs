@@ -38,6 +38,22 @@ enum Lookup {
     EndpointWithKey(TypeId, String),
 }
 
+/// The host that does a lookup.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Viewer {
+    host: usize,
+    sees_all_environments: bool,
+}
+
+impl From<HostView<'_>> for Viewer {
+    fn from(host: HostView<'_>) -> Self {
+        Self {
+            host: host.index(),
+            sees_all_environments: false,
+        }
+    }
+}
+
 impl<'w> World<'w> {
     pub(crate) fn new(cluster: &'w Cluster) -> Self {
         Self {
@@ -62,12 +78,16 @@ impl<'w> World<'w> {
         self.incomplete_lookups[host].load(Ordering::Relaxed)
     }
 
-    fn flag_lookup_if_incomplete(&self, from: usize, incomplete_hosts: &BTreeSet<usize>) {
-        if incomplete_hosts
-            .iter()
-            .any(|other| self.cluster.is_visible(from, *other))
-        {
-            self.incomplete_lookups[from].store(true, Ordering::Relaxed);
+    fn flag_lookup_if_incomplete(&self, from: Viewer, incomplete_hosts: &BTreeSet<usize>) {
+        if incomplete_hosts.iter().any(|other| self.is_visible(from, *other)) {
+            self.incomplete_lookups[from.host].store(true, Ordering::Relaxed);
+        }
+    }
+
+    fn is_visible(&self, from: Viewer, other: usize) -> bool {
+        match from.sees_all_environments {
+            true => other < self.cluster.hosts().len(),
+            false => self.cluster.is_visible(from.host, other),
         }
     }
 
@@ -100,15 +120,15 @@ impl<'w> World<'w> {
     }
 
     /// Returns the hosts that have the role `R` and are visible to `from`, the host that does the lookup.
-    pub(super) fn hosts_with<R: Role>(&self, from: HostView<'w>) -> Vec<HostView<'w>> {
-        self.flag_lookup_if_incomplete(from.index(), &self.hosts_missing_roles);
+    pub(super) fn hosts_with<R: Role>(&self, from: Viewer) -> Vec<HostView<'w>> {
+        self.flag_lookup_if_incomplete(from, &self.hosts_missing_roles);
         let found = self.find_once(Lookup::Role(TypeId::of::<R>()), self.roles.len(), |index| {
             self.has_role::<R>(index)
         });
         found
             .iter()
             .copied()
-            .filter(|index| self.cluster.is_visible(from.index(), *index))
+            .filter(|index| self.is_visible(from, *index))
             .map(|index| self.host_view(index))
             .collect()
     }
@@ -127,7 +147,14 @@ impl<'w> World<'w> {
         })
     }
 
-    fn hosts_where(&self, from: HostView<'w>, condition: &Condition) -> Result<Vec<HostView<'w>>> {
+    fn visible_endpoints<E: Endpoint>(&self, from: Viewer) -> Vec<(HostView<'w>, E)> {
+        self.flag_lookup_if_incomplete(from, &self.hosts_missing_endpoints);
+        let mut endpoints = self.endpoints_of();
+        endpoints.retain(|(host, _)| self.is_visible(from, host.index()));
+        endpoints
+    }
+
+    fn hosts_where(&self, from: Viewer, condition: &Condition) -> Result<Vec<HostView<'w>>> {
         let mut hosts = Vec::new();
         let count = self.cluster.hosts().len();
         // Keep the hosts with an error among the candidates, so that the loop reports it.
@@ -139,7 +166,7 @@ impl<'w> World<'w> {
         for index in candidates
             .iter()
             .copied()
-            .filter(|index| self.cluster.is_visible(from.index(), *index))
+            .filter(|index| self.is_visible(from, *index))
         {
             let host = self.host_view(index);
             if condition.selects(&host)? {
@@ -150,11 +177,45 @@ impl<'w> World<'w> {
     }
 }
 
+/// The lookups of [`Cx`] over the hosts of all environments; see [`Cx::all_environments`].
+#[derive(Clone, Copy)]
+#[must_use]
+#[non_exhaustive]
+pub struct AllEnvironments<'w> {
+    world: &'w World<'w>,
+    from: Viewer,
+}
+
+impl<'w> AllEnvironments<'w> {
+    /// See [`Cx::hosts_with`].
+    #[must_use]
+    pub fn hosts_with<R: Role>(self) -> Vec<HostView<'w>> {
+        self.world.hosts_with::<R>(self.from)
+    }
+
+    /// See [`Cx::hosts_where`].
+    ///
+    /// # Errors
+    /// The condition can't be evaluated for a host.
+    pub fn hosts_where(self, condition: impl Into<Condition>) -> Result<Vec<HostView<'w>>> {
+        self.world.hosts_where(self.from, &condition.into())
+    }
+
+    /// See [`Cx::endpoints`].
+    #[must_use]
+    pub fn endpoints<E: Endpoint>(self) -> Vec<(HostView<'w>, E)> {
+        self.world.visible_endpoints(self.from)
+    }
+}
+
 impl<'w> Cx<'w> {
     /// Returns the hosts that have the role `R`, in order of declaration. `--limit` has no effect on the result.
+    ///
+    /// Like all lookups, it finds the hosts of this host's environment and those without an environment. A host without
+    /// an environment finds all hosts.
     #[must_use]
     pub fn hosts_with<R: Role>(&self) -> Vec<HostView<'w>> {
-        self.world.hosts_with::<R>(self.host)
+        self.world.hosts_with::<R>(self.host.into())
     }
 
     /// Returns whether this host has the role `R`.
@@ -168,17 +229,30 @@ impl<'w> Cx<'w> {
     /// # Errors
     /// The condition can't be evaluated for a host.
     pub fn hosts_where(&self, condition: impl Into<Condition>) -> Result<Vec<HostView<'w>>> {
-        self.world.hosts_where(self.host, &condition.into())
+        self.world.hosts_where(self.host.into(), &condition.into())
     }
 
     /// Returns all endpoints of type `E` with their hosts, in host order.
     #[must_use]
     pub fn endpoints<E: Endpoint>(&self) -> Vec<(HostView<'w>, E)> {
-        self.world
-            .flag_lookup_if_incomplete(self.host.index(), &self.world.hosts_missing_endpoints);
-        let mut endpoints = self.world.endpoints_of();
-        endpoints.retain(|(host, _)| self.world.cluster.is_visible(self.host.index(), host.index()));
-        endpoints
+        self.world.visible_endpoints(self.host.into())
+    }
+
+    /// Returns the same endpoints as [`Cx::endpoints`], without their hosts. Those of this host are among them.
+    #[must_use]
+    pub fn peers<E: Endpoint>(&self) -> Vec<E> {
+        self.endpoints().into_iter().map(|(_, endpoint)| endpoint).collect()
+    }
+
+    /// Returns lookups that also find the hosts of other environments.
+    pub const fn all_environments(&self) -> AllEnvironments<'w> {
+        AllEnvironments {
+            world: self.world,
+            from: Viewer {
+                host: self.host.index(),
+                sees_all_environments: true,
+            },
+        }
     }
 
     /// Returns the endpoints that have this key, without visiting the others. A type must always use the same `key_of`.
@@ -186,7 +260,7 @@ impl<'w> Cx<'w> {
     #[must_use]
     pub fn endpoints_with_key<E: Endpoint>(&self, key: &str, key_of: fn(&E) -> &str) -> Vec<(HostView<'w>, &'w E)> {
         let (world, own) = (self.world, self.host.index());
-        world.flag_lookup_if_incomplete(own, &world.hosts_missing_endpoints);
+        world.flag_lookup_if_incomplete(self.host.into(), &world.hosts_missing_endpoints);
 
         let lookup = Lookup::EndpointWithKey(TypeId::of::<E>(), key.to_owned());
         let found = world.find_once(lookup, world.endpoints.len(), |index| {

@@ -42,8 +42,7 @@ impl HostUpdates {
 pub(crate) struct RoleUpdate {
     /// Qualified name of the role.
     pub(crate) role: String,
-    /// Environment of the host. `None` if the cluster does not separate environments, or if the environments share this
-    /// role.
+    /// Environment of the host. `None` if it has none, or if the environments share this role.
     pub(crate) environment: Option<String>,
     pub(crate) group: Option<String>,
     /// Roles whose rolling updates must finish before this one starts, including indirect predecessors.

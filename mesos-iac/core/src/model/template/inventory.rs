@@ -31,6 +31,7 @@ pub(crate) struct Inventory {
     /// A number that no other state of any cluster has.
     pub(in crate::model) id: u64,
     index: OnceLock<Index>,
+    pub(in crate::model) has_environments: OnceLock<bool>,
     pub(crate) role_defaults: KnownDefaults,
     #[cfg(feature = "testing")]
     pub(in crate::model) fake_facts: crate::model::FakeFactsCache,
@@ -42,6 +43,7 @@ impl Default for Inventory {
         Self {
             id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
             index: OnceLock::new(),
+            has_environments: OnceLock::new(),
             role_defaults: KnownDefaults::default(),
             #[cfg(feature = "testing")]
             fake_facts: OnceLock::new(),

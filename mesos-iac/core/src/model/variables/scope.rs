@@ -278,7 +278,7 @@ impl VariableScope {
         let is_about_others = matches!(path.first(), Some(&("groups" | "hostvars")));
         let name = path.get(if path.first() == Some(&"hostvars") { 2 } else { 0 });
         record(Reads {
-            validity: match is_about_others && !host.cluster().separates_environments {
+            validity: match is_about_others && !host.cluster().has_environments() {
                 true => Validity::Class,
                 false => Validity::Host,
             },
