@@ -67,7 +67,7 @@ impl CallingCrate {
 }
 
 /// Returns the source file that contains `span`. The result may be `None` if a language server expands the macro.
-pub(crate) fn source_file(span: Span) -> Option<PathBuf> {
+fn source_file(span: Span) -> Option<PathBuf> {
     proc_macro::is_available().then(|| span.unwrap().local_file())?
 }
 

@@ -1,5 +1,6 @@
 use super::host::invalid_value_problem;
 use super::member_data::{invalid_in_pool, rejecting_member_data};
+use super::role::WholeRole;
 use super::rolling_update::UpdateDrafts;
 use crate::model::attributes::role_defaults::RoleDefault;
 use crate::model::attributes::usage;
@@ -47,7 +48,7 @@ impl RoleInstance {
     /// Runs `call` on the role. If the role panics, catches the panic and returns it as an error in the cluster
     /// definition.
     pub(crate) fn call_catching_panics(&self, call: impl FnOnce(&dyn Declares) -> Result<()>) -> Result<()> {
-        let run = || catch_panic(|| rejecting_member_data(|| call(self.role.behavior())));
+        let run = || catch_panic(|| rejecting_member_data(|| call(&WholeRole(&*self.role))));
         let result = usage::as_role(self.name(), || in_role(self.name(), run));
         if !matches!(result, Ok(Ok(()))) {
             usage::record_failure(self.name());

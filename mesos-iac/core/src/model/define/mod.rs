@@ -15,7 +15,7 @@ pub(super) mod member_data;
 mod peers;
 pub(crate) mod pool;
 mod provenance;
-mod role;
+pub(super) mod role;
 pub(crate) mod rolling_update;
 mod selection;
 pub(crate) mod survey_rules;

@@ -29,8 +29,26 @@ pub trait Role: Any + DynClone + Send + Sync {
     /// Returns whether `other` is the same role with the same settings.
     fn equals(&self, other: &dyn Role) -> bool;
 
-    /// Returns the implementation of the role.
+    /// Returns the `impl Declares` of the role, which does nothing if the role has none.
     fn behavior(&self) -> &dyn Declares;
+
+    /// Runs `#[defaults(…)]` and `#[include(…)]`.
+    #[doc(hidden)]
+    fn include_by_attributes(&self, _: &mut IncludeCx<'_>) -> Result<()> {
+        Ok(())
+    }
+
+    /// Runs `#[expose(…)]`.
+    #[doc(hidden)]
+    fn expose_by_attributes(&self, _: &mut ExposeCx<'_>) -> Result<()> {
+        Ok(())
+    }
+
+    /// Runs `#[resource(…)]` and `#[after(…)]`.
+    #[doc(hidden)]
+    fn declare_by_attributes(&self, _: &mut Cx<'_>) -> Result<()> {
+        Ok(())
+    }
 
     /// Returns the value of the field that `#[role(instance = …)]` names. A host can have such a role several times.
     #[doc(hidden)]
@@ -40,6 +58,53 @@ pub trait Role: Any + DynClone + Send + Sync {
 }
 
 dyn_clone::clone_trait_object!(Role);
+
+/// A role that may lack an `impl Declares`. The compiler chooses the inherent method if its bound holds, and otherwise
+/// that of [`WithoutImpl`].
+#[doc(hidden)]
+pub struct MaybeDeclares<'r, R>(pub &'r R);
+
+impl<'r, R: Declares> MaybeDeclares<'r, R> {
+    #[must_use]
+    pub const fn behavior(self) -> &'r dyn Declares {
+        self.0
+    }
+}
+
+#[doc(hidden)]
+pub trait WithoutImpl: Sized {
+    fn behavior(self) -> &'static dyn Declares {
+        struct Nothing;
+        impl Declares for Nothing {}
+        &Nothing
+    }
+}
+
+impl<R> WithoutImpl for MaybeDeclares<'_, R> {}
+
+/// The attributes of a role, followed by its `impl Declares`.
+pub(super) struct WholeRole<'r>(pub(super) &'r dyn Role);
+
+impl Declares for WholeRole<'_> {
+    fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
+        self.0.include_by_attributes(cx)?;
+        self.0.behavior().include(cx)
+    }
+
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        self.0.expose_by_attributes(cx)?;
+        self.0.behavior().expose(cx)
+    }
+
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        self.0.declare_by_attributes(cx)?;
+        self.0.behavior().declare(cx)
+    }
+
+    fn rolling_update(&self, cx: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        self.0.behavior().rolling_update(cx)
+    }
+}
 
 /// Returns the name of a role without its crate.
 #[must_use]
@@ -75,7 +140,7 @@ pub(crate) fn instance_of(name: &str) -> Option<&str> {
 }
 
 /// The implementation of a role: the roles it includes, the endpoints it exposes and the resources it declares.
-/// Implement this trait by hand if `#[derive(Role)]` cannot express the role.
+/// Implement the methods that the attributes of `#[derive(Role)]` cannot express. In each phase, the attributes run first.
 ///
 /// A cluster is compiled in three phases: roles include other roles, then expose endpoints, then declare resources.
 /// Each phase finishes for all hosts before the next one starts. A role that declares resources can therefore see the
@@ -127,7 +192,10 @@ pub trait Declares {
     ///
     /// # Errors
     /// An attribute is not set, or a resource is invalid.
-    fn declare(&self, cx: &mut Cx<'_>) -> Result<()>;
+    fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        let _ = cx;
+        Ok(())
+    }
 
     /// Returns the rules for updating the hosts of this role in batches. With `None`, `apply` changes all hosts at
     /// once.
