@@ -13,7 +13,7 @@ pub(super) struct ScopedValue {
     pub(super) scope: Scope,
     pub(super) text: String,
     pub(super) origin: String,
-    /// `active`, `added` for an entry of a map, or `overridden`.
+    /// `active`, `added` for an entry of a map or a list, or `overridden`.
     state: &'static str,
     /// The attributes from which a default was computed.
     reads: Vec<&'static str>,
@@ -121,15 +121,23 @@ fn explain_reads(
     }
 }
 
-/// Returns the text of the value that roles get. For a map, this includes the entries of narrower scopes.
+/// Returns the text of the value that roles get. For a map or a list, this includes the added entries.
 pub(super) fn effective_value(values: &[ScopedValue]) -> Option<String> {
     let first = values.first()?;
     if first.state != "added" {
         return Some(first.text.clone());
     }
     let parts = values.iter().filter(|one| one.state != "overridden").rev();
-    let maps = parts.filter_map(|one| serde_json::from_str::<serde_json::Map<String, Value>>(&one.text).ok());
-    Some(Value::Object(maps.flatten().collect()).to_string())
+    let mut parts = parts.filter_map(|one| serde_json::from_str::<Value>(&one.text).ok());
+    let mut whole = parts.next()?;
+    for part in parts {
+        match (&mut whole, part) {
+            (Value::Object(map), Value::Object(entries)) => map.extend(entries),
+            (Value::Array(list), Value::Array(items)) if !items.iter().all(|it| list.contains(it)) => list.extend(items),
+            _ => {}
+        }
+    }
+    Some(whole.to_string())
 }
 
 /// Returns the definitions of the variable that an attribute takes.
@@ -143,8 +151,11 @@ fn variables_for<'c>(cluster: &'c Cluster, host: usize, spec: &AttributeSpec) ->
 /// Lists every scope that sets an attribute. The narrowest scope is first, and the default is last.
 pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSpec) -> Vec<ScopedValue> {
     let (mut values, mut is_settled) = (Vec::new(), false);
-    let mut add = |scope, text, origin, is_entry: bool, reads| {
-        let state = match (is_settled, is_entry) {
+    let mut names = BTreeSet::new();
+    let mut add = |scope, text: String, origin, is_entry: bool, reads| {
+        let entry = is_entry.then(|| serde_json::from_str::<serde_json::Map<String, Value>>(&text).ok());
+        let is_replaced = entry.into_iter().flatten().flatten().any(|(name, _)| !names.insert(name));
+        let state = match (is_settled || is_replaced, is_entry) {
             (true, _) => "overridden",
             (false, true) => "added",
             (false, false) => "active",
@@ -188,7 +199,7 @@ pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSp
     }
     for one in HostView::new(cluster, host).role_defaults_of(&spec.name) {
         let origin = format!("role {} at {}", short_role_name(one.role), one.at);
-        add(Scope::Default, one.value.to_string(), origin, false, Vec::new());
+        add(Scope::Default, one.value.to_string(), origin, one.value.is_entry(), Vec::new());
     }
     if let Some(computer) = &spec.computed {
         let (value, reads) = match catch_panic(|| computer.0(&HostView::new(cluster, host))) {

@@ -10,16 +10,31 @@ use crate::model::{
 };
 use crate::words::Location;
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
-/// A call of [`IncludeCx::set_default`](crate::IncludeCx::set_default).
+/// A default that a role gives, or an entry that it adds to a map or a list.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct RoleDefault {
     pub(crate) role: &'static str,
     pub(crate) attribute: &'static str,
+    pub(crate) part: Part,
     pub(crate) value: Value,
     pub(crate) at: Location,
+    /// True for an entry of a whole map that only repeats the attribute's own default. The role may have copied it, so
+    /// it overrides nothing.
+    pub(crate) is_repetition: bool,
+    /// True if another default of the same part takes effect.
+    pub(crate) is_overridden: bool,
+}
+
+/// The part of a value that a default sets.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Part {
+    Item,
+    Entry(String),
+    Whole,
 }
 
 impl RoleDefault {
@@ -32,7 +47,7 @@ impl RoleDefault {
     }
 }
 
-/// The defaults by the index of their host. The first default of an attribute overrides the others.
+/// The defaults by the index of their host. Those of an attribute are adjacent, in the reverse order of their use.
 pub(crate) type DefaultsByHost = BTreeMap<usize, Vec<RoleDefault>>;
 
 /// The defaults of a cluster, which a compilation or their first use finds.
@@ -85,7 +100,7 @@ impl Cluster {
 }
 
 impl HostView<'_> {
-    /// Returns the defaults that the roles of the host give to an attribute. The first overrides the others.
+    /// Returns the defaults that the roles of the host give to an attribute, in the reverse order of their use.
     pub(crate) fn role_defaults_of(&self, attribute: &str) -> Vec<RoleDefault> {
         match self.cluster().role_defaults().get(&self.index()) {
             Some(all) => all.iter().filter(|one| one.attribute == attribute).cloned().collect(),
@@ -93,45 +108,69 @@ impl HostView<'_> {
         }
     }
 
-    /// Returns whether a scope or a variable replaces the default of an attribute.
-    fn overrides_default(&self, attribute: &str) -> bool {
-        let assignments = self.cluster().assignments(self.index(), attribute);
-        assignments.iter().any(|(_, one)| !one.value.is_entry()) || self.variable_for(attribute).is_some()
+    /// Returns whether a scope or a variable replaces a default.
+    fn overrides_default(&self, default: &RoleDefault) -> bool {
+        let replaces = |value: &Value| match &default.part {
+            Part::Entry(name) if value.is_entry() => value.to_json().is_ok_and(|map| map.get(name).is_some()),
+            _ => !value.is_entry(),
+        };
+        let assignments = self.cluster().assignments(self.index(), default.attribute);
+        assignments.iter().any(|(_, one)| replaces(&one.value)) || self.variable_for(default.attribute).is_some()
     }
 }
 
-/// Sorts the defaults so that those of outer roles come first. Returns an error for each disagreement that neither an
-/// outer role nor the definition settles.
+/// Sorts the defaults so that those of outer roles come first, and marks the overridden ones. The result does not
+/// depend on the order of the roles. Returns an error for each disagreement that neither an outer role nor the
+/// definition settles.
 pub(in crate::model) fn rank(defaults: &mut [RoleDefault], roles: &[RoleInstance], host: HostView<'_>) -> Problems {
-    let includes = |outer, inner| included_roles(roles, outer).contains(inner);
-    let all = defaults.to_vec();
-    let count_outer = |inner: &RoleDefault| {
-        let rivals = all.iter().filter(|other| other.attribute == inner.attribute);
-        rivals
-            .filter(|other| includes(other.role, inner.role) && !includes(inner.role, other.role))
-            .count()
+    let mut included = BTreeMap::new();
+    for one in &*defaults {
+        included.entry(one.role).or_insert_with(|| included_roles(roles, one.role));
+    }
+    let includes = |outer: &RoleDefault, inner: &RoleDefault| included[outer.role].contains(inner.role);
+    let overrides = |outer: &RoleDefault, inner: &RoleDefault| {
+        !outer.is_repetition && includes(outer, inner) && !includes(inner, outer)
     };
-    defaults.sort_by_cached_key(|one| (one.attribute, count_outer(one)));
+
+    // A role includes more roles than each role that it includes. The later call of a role comes first.
+    defaults.reverse();
+    defaults.sort_by_cached_key(|one| {
+        let depth = Reverse((included[one.role].len(), one.role));
+        (one.attribute, one.part.clone(), one.is_repetition, depth)
+    });
 
     let mut problems = Problems::new();
-    for rivals in defaults.chunk_by(|one, next| one.attribute == next.attribute) {
+    let are_rivals = |one: &RoleDefault, next: &RoleDefault| {
+        (one.attribute, &one.part) == (next.attribute, &next.part) && one.part != Part::Item
+    };
+    for rivals in defaults.chunk_by_mut(are_rivals) {
         let first = &rivals[0];
-        let disagrees = |other: &&RoleDefault| other.value != first.value && count_outer(other) == 0;
-        if let Some(other) = rivals[1..].iter().find(disagrees)
-            && !host.overrides_default(first.attribute)
+        let disagrees = |(index, other): &(usize, &RoleDefault)| {
+            let is_settled = |earlier: &RoleDefault| earlier.role == other.role || overrides(earlier, other);
+            other.value != first.value && !rivals[..*index].iter().any(is_settled)
+        };
+        if let Some((_, other)) = rivals.iter().enumerate().find(disagrees)
+            && !host.overrides_default(first)
         {
             problems.push(describe_disagreement(first, other).on(host.label()));
         }
+        rivals[1..].iter_mut().for_each(|other| other.is_overridden = true);
     }
     problems
 }
 
 fn describe_disagreement(first: &RoleDefault, second: &RoleDefault) -> Problem {
-    let [one, two] = [first, second].map(|it| format!("{} from role {}", it.value, short_role_name(it.role)));
+    // The message names the roles in alphabetical order.
+    let pair = if first.role < second.role { [first, second] } else { [second, first] };
+    let [one, two] = pair.map(|it| format!("{} from role {}", it.value, short_role_name(it.role)));
     let message = format!("attribute `{}` has two defaults: {one}, and {two}", first.attribute);
 
     Problem::new(Code::ConflictingDefaults, message)
-        .at("set", first.at.clone())
-        .at("set again", second.at.clone())
-        .hint("set the attribute in the definition, or give it a default in a role that includes both")
+        .at("set", pair[0].at.clone())
+        .at("set again", pair[1].at.clone())
+        .hint(match second.part {
+            _ if second.is_repetition => "set only the entries that a role needs, with `KEY += (NAME, VALUE)`",
+            Part::Entry(_) => "set the entry in the definition with `.set_entry(…)`, or in a role that includes both",
+            _ => "set the attribute in the definition, or give it a default in a role that includes both",
+        })
 }

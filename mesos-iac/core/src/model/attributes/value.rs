@@ -41,6 +41,13 @@ pub trait AttributeValue:
     fn hides_branches(&self) -> bool {
         true
     }
+
+    /// Removes the entries of a map, and leaves those that `default` has under the same names. Returns each entry with
+    /// its name, and whether it equals that of `default`.
+    #[doc(hidden)]
+    fn take_entries(&mut self, _default: Option<Self>) -> Vec<(String, Value, bool)> {
+        Vec::new()
+    }
 }
 
 impl AttributeValue for bool {}
@@ -91,6 +98,18 @@ impl<T: AttributeValue> AttributeValue for BTreeMap<String, T> {
     fn hides_branches(&self) -> bool {
         self.is_empty()
     }
+
+    fn take_entries(&mut self, default: Option<Self>) -> Vec<(String, Value, bool)> {
+        let mut kept = default.unwrap_or_default();
+        kept.retain(|name, _| self.contains_key(name));
+
+        let entries = std::mem::replace(self, kept).into_iter();
+        let describe = |(name, value): (String, T)| {
+            let is_default = self.get(&name) == Some(&value);
+            (name.clone(), Value::entry(name, value), is_default)
+        };
+        entries.map(describe).collect()
+    }
 }
 
 impl<T: AttributeValue> AttributeValue for Secret<T> {
@@ -107,7 +126,7 @@ impl<T: AttributeValue> AttributeValue for Secret<T> {
     message = "`{Self}` is not a valid value for an attribute of type `{T}`",
     label = "expected `{T}`",
     note = "text also serves for a type that implements `FromStr`, and an array for a `Vec` or a map",
-    note = "for an `Option`, write `None`, `Some(80)`, `Some(\"…\".into())` or `Some(\"…\".parse()?)`"
+    note = "for an `Option`, write `None`, `80`, `Some(\"…\".into())` or `Some(\"…\".parse()?)`"
 )]
 pub trait IntoValue<T> {
     /// Converts this value to a `T`.
@@ -120,6 +139,13 @@ pub trait IntoValue<T> {
 impl<T: AttributeValue> IntoValue<T> for T {
     fn into_value(self) -> Result<T, String> {
         Ok(self)
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<T: AttributeValue> IntoValue<Option<T>> for T {
+    fn into_value(self) -> Result<Option<T>, String> {
+        Ok(Some(self))
     }
 }
 
@@ -160,7 +186,7 @@ impl<T: AttributeValue, const N: usize, K: Into<String>, I: IntoValue<T>> IntoVa
 #[derive(Clone)]
 pub struct Value {
     inner: Arc<dyn AnyValue>,
-    /// Set for a map that `set_entry` created. Inserts the entries of the first map into the second.
+    /// Set for a map or list that `set_entry` or `add_item` created. Inserts the entries of the first into the second.
     insert: Option<fn(&dyn Any, &mut dyn Any)>,
 }
 
@@ -169,6 +195,7 @@ trait AnyValue: Send + Sync {
     fn type_name(&self) -> &'static str;
     fn to_json(&self, form: JsonForm) -> Result<serde_json::Value, serde_json::Error>;
     fn equals(&self, other: &dyn AnyValue) -> bool;
+    fn with_entries(&self, entries: &[&Value]) -> Option<Value>;
 }
 
 impl<T: AttributeValue> AnyValue for T {
@@ -186,6 +213,11 @@ impl<T: AttributeValue> AnyValue for T {
 
     fn equals(&self, other: &dyn AnyValue) -> bool {
         other.as_any().downcast_ref::<T>() == Some(self)
+    }
+
+    fn with_entries(&self, entries: &[&Value]) -> Option<Value> {
+        let insert = |whole, entry: &&Value| entry.insert_into(Some(whole));
+        entries.iter().try_fold(self.clone(), insert).map(Value::new)
     }
 }
 
@@ -212,6 +244,30 @@ impl Value {
         Self {
             insert: Some(insert),
             ..Self::new(BTreeMap::from([(key, value)]))
+        }
+    }
+
+    /// Creates a list with one item. This value is appended to the list of a broader scope, unless that has it.
+    pub(in crate::model) fn item<T: AttributeValue>(value: T) -> Self {
+        let insert = |items: &dyn Any, list: &mut dyn Any| {
+            if let Some((items, list)) = items.downcast_ref::<Vec<T>>().zip(list.downcast_mut::<Vec<T>>())
+                && !items.iter().all(|item| list.contains(item))
+            {
+                list.extend_from_slice(items);
+            }
+        };
+        Self {
+            insert: Some(insert),
+            ..Self::new(vec![value])
+        }
+    }
+
+    /// Returns the last whole value, with the entries that follow it. Returns `None` without values of one type.
+    pub(crate) fn merge(values: &[&Self]) -> Option<Self> {
+        let start = values.iter().rposition(|value| !value.is_entry()).unwrap_or(0);
+        match values[start..].split_first()? {
+            (whole, []) => Some((*whole).clone()),
+            (whole, entries) => whole.inner.with_entries(entries),
         }
     }
 

@@ -2,7 +2,7 @@ use super::host::invalid_value_problem;
 use super::member_data::{invalid_in_pool, rejecting_member_data};
 use super::role::WholeRole;
 use super::rolling_update::UpdateDrafts;
-use crate::model::attributes::role_defaults::RoleDefault;
+use crate::model::attributes::role_defaults::{Part, RoleDefault};
 use crate::model::attributes::usage;
 use crate::model::variables::role_uses::{at_position, in_role};
 use crate::model::warnings::capture_warnings;
@@ -14,6 +14,7 @@ use crate::model::{
 };
 use crate::words::{HostName, Location, ResourceId};
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::ops::Deref;
 
 /// A role assigned to a host, with a record of where it was assigned or included.
@@ -130,18 +131,52 @@ impl<'w> IncludeCx<'w> {
     /// Gives an attribute another default on this host, as `#[defaults(KEY = VALUE)]` does.
     ///
     /// Every scope of the cluster overrides the value, and so does a role that includes this role. It is an error if two
-    /// roles give different defaults, and neither includes the other.
+    /// roles give different defaults, and neither includes the other. For a map, this holds for each entry.
     #[track_caller]
     pub fn set_default<T: AttributeValue>(&mut self, key: Key<T>, value: impl IntoValue<T>) {
-        let (attribute, at) = (key.current_name(), Location::caller());
-        self.defaults.retain(|earlier| earlier.attribute != attribute);
+        self.defaults.retain(|earlier| earlier.attribute != key.current_name());
 
-        match value.into_value() {
+        let mut value = value.into_value();
+        let entries = value.as_mut().map(|value| value.take_entries(key.default_value()));
+        for (name, entry, is_repetition) in entries.unwrap_or_default() {
+            self.push_default(key, Part::Entry(name), Ok(entry), is_repetition);
+        }
+        self.push_default(key, Part::Whole, value.map(Value::new), false);
+    }
+
+    /// Sets one entry in the default of a map, as `#[defaults(KEY += (NAME, VALUE))]` does. The entries of other roles
+    /// stay.
+    #[track_caller]
+    pub fn set_entry<T: AttributeValue>(
+        &mut self,
+        key: Key<BTreeMap<String, T>>,
+        name: impl Into<String>,
+        value: impl IntoValue<T>,
+    ) {
+        let name = name.into();
+        let entry = value.into_value().map(|value| Value::entry(name.clone(), value));
+        self.push_default(key, Part::Entry(name), entry, false);
+    }
+
+    /// Appends an item to the default of a list that lacks it, as `#[defaults(KEY += ITEM)]` does. The items of a role
+    /// come after those of the roles that it includes.
+    #[track_caller]
+    pub fn add_item<T: AttributeValue>(&mut self, key: Key<Vec<T>>, item: impl IntoValue<T>) {
+        self.push_default(key, Part::Item, item.into_value().map(Value::item), false);
+    }
+
+    #[track_caller]
+    fn push_default<T>(&mut self, key: Key<T>, part: Part, value: Result<Value, String>, is_repetition: bool) {
+        let at = Location::caller();
+        match value {
             Ok(value) => self.defaults.push(RoleDefault {
                 role: self.by,
-                attribute,
-                value: Value::new(value),
+                attribute: key.current_name(),
+                part,
+                value,
                 at,
+                is_repetition,
+                is_overridden: false,
             }),
             Err(reason) => self
                 .problems

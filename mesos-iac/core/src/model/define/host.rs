@@ -32,6 +32,10 @@ impl AttributeSettings {
         self.assign(key, value.into_value().map(|value| Value::entry(name, value)), at);
     }
 
+    fn add_item<T: AttributeValue>(&mut self, key: Key<Vec<T>>, item: impl IntoValue<T>, at: Location) {
+        self.assign(key, item.into_value().map(Value::item), at);
+    }
+
     fn assign<T: AttributeValue>(&mut self, key: Key<T>, value: Result<Value, String>, at: Location) {
         self.keys.push(AttributeSpec::from_key(key, at.clone()));
         match value {
@@ -798,6 +802,14 @@ macro_rules! set_entry_method {
                 value: impl IntoValue<T>,
             ) -> Self {
                 self.settings.set_entry(key, name.into(), value, Location::caller());
+                self
+            }
+
+            /// Appends an item to an attribute that is a list, unless the list has it. The other items come from broader
+            /// scopes, or from the default.
+            #[track_caller]
+            pub fn add_item<T: AttributeValue>(mut self, key: Key<Vec<T>>, item: impl IntoValue<T>) -> Self {
+                self.settings.add_item(key, item, Location::caller());
                 self
             }
         }

@@ -134,7 +134,7 @@ fn describe_unsettled(default: &RoleDefault) -> Problem {
 
     Problem::new(Code::Cycle, message)
         .at("set", default.at.clone())
-        .hint("to build on the attribute's own default, read `KEY.default_value()`; a default needs no `is_set`")
+        .hint("to add to a list or a map, write `KEY += ENTRY`; a default needs no `is_set`")
 }
 
 fn check_instance_name(name: &str) -> Result<(), String> {

@@ -4,9 +4,10 @@ use crate::model::attributes::{computed, usage};
 use crate::model::template::JsonForm;
 use crate::model::variables::Conversion;
 use crate::model::{
-    Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Error, Host, Key, Os, Precedence, Result, Scope,
+    Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Error, Host, Key, Os, Precedence, Result, Scope, Value,
 };
 use crate::words::{HostName, Location};
+use std::borrow::Cow;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -176,16 +177,11 @@ impl<'w> HostView<'w> {
         computed::record_read(name);
         usage::record_read(self.index, name.into());
 
-        let assignments = self.cluster.assignments(self.index, name);
-        let entries = assignments
-            .iter()
-            .rev()
-            .take_while(|(_, one)| one.value.is_entry())
-            .count();
-        let (whole, entries) = assignments.split_at(assignments.len() - entries);
+        let assignments = self.effective_assignments(name);
+        let whole = assignments.first().filter(|one| !one.value.is_entry());
+        let entries = &assignments[usize::from(whole.is_some())..];
         let wrong_type = |assignment: &Assignment| AttributeError::wrong_type::<T>(assignment, at.clone());
-        let of_role = whole.is_empty().then(|| self.effective_role_default(name)).flatten();
-        let mut value = match whole.last().map(|(_, one)| *one).or(of_role.as_ref()) {
+        let mut value = match whole {
             Some(assignment) => Some(
                 assignment
                     .value
@@ -205,7 +201,7 @@ impl<'w> HostView<'w> {
                 }
             }
         };
-        for (_, entry) in entries {
+        for entry in entries {
             value = Some(entry.value.insert_into(value).ok_or_else(|| wrong_type(entry))?);
         }
         value.ok_or_else(|| {
@@ -220,12 +216,24 @@ impl<'w> HostView<'w> {
         })
     }
 
-    /// Returns the default that the roles give to an attribute, unless a variable overrides it.
-    pub(in crate::model) fn effective_role_default(&self, attribute: &str) -> Option<Assignment> {
-        let first = self.role_defaults_of(attribute).into_iter().next();
-        first
-            .filter(|_| self.variable_for(attribute).is_none())
-            .map(RoleDefault::into_assignment)
+    /// Returns the whole value that takes effect, if a scope or a role gives one, followed by the entries to add.
+    fn effective_assignments(&self, attribute: &str) -> Vec<Cow<'w, Assignment>> {
+        let of_scopes = self.cluster.assignments(self.index, attribute);
+        let whole = of_scopes.iter().rposition(|(_, one)| !one.value.is_entry());
+        let of_roles = whole.is_none().then(|| self.effective_role_defaults(attribute));
+
+        let of_scopes = of_scopes[whole.unwrap_or(0)..].iter().map(|(_, one)| Cow::Borrowed(*one));
+        of_roles.into_iter().flatten().map(Cow::Owned).chain(of_scopes).collect()
+    }
+
+    /// Returns the default and the entries that the roles give to an attribute, unless a variable overrides them.
+    pub(in crate::model) fn effective_role_defaults(&self, attribute: &str) -> Vec<Assignment> {
+        let mut all = self.role_defaults_of(attribute);
+        if all.is_empty() || self.variable_for(attribute).is_some() {
+            return Vec::new();
+        }
+        all.retain(|one| !one.is_overridden);
+        all.into_iter().rev().map(RoleDefault::into_assignment).collect()
     }
 
     /// Returns whether any scope, variable or role sets an attribute for this host, even to its default.
@@ -258,12 +266,9 @@ impl<'w> HostView<'w> {
         };
         usage::record_read(self.index, name.to_owned().into());
 
-        let of_role = self.effective_role_default(name);
-        let assignments = self.cluster.assignments(self.index, name);
-        let whole = assignments.iter().rposition(|(_, one)| !one.value.is_entry());
+        let assignments = self.effective_assignments(name);
         let default = match &spec.computed {
-            _ if whole.is_some() => None,
-            _ if of_role.is_some() => of_role.map(|one| one.value),
+            _ if assignments.first().is_some_and(|one| !one.value.is_entry()) => None,
             #[cfg(feature = "controller")]
             _ if self.variable_for(name).is_some() => {
                 self.read_variable_for(name, (spec.type_name, spec.holds_secrets), &spec.convert)?
@@ -271,22 +276,10 @@ impl<'w> HostView<'w> {
             Some(computer) => Some((computer.0)(self).value?),
             None => spec.default.clone(),
         };
-        let mut result = None;
-        for value in default
-            .iter()
-            .chain(assignments[whole.unwrap_or(0)..].iter().map(|(_, one)| &one.value))
-        {
-            match (
-                &mut result,
-                value
-                    .to_json_as(form)
-                    .map_err(|error| crate::model::Error::message(error.to_string()))?,
-            ) {
-                (Some(serde_json::Value::Object(map)), serde_json::Value::Object(entries)) => map.extend(entries),
-                (_, json) => result = Some(json),
-            }
-        }
-        Ok(result)
+
+        let values: Vec<&Value> = default.iter().chain(assignments.iter().map(|one| &one.value)).collect();
+        let json = Value::merge(&values).map(|value| value.to_json_as(form));
+        json.transpose().map_err(|error| Error::message(error.to_string()))
     }
 
     /// Returns the value of the variable `host` in templates.
