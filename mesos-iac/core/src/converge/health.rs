@@ -146,6 +146,11 @@ pub(crate) fn planned_status(
             }
             role.health = inspector.health(inspector.run_health_checks().is_ok());
             role.is_leader = inspector.is_leader();
+            if is_interrupted && role.health != Health::Healthy && plan.orphans.iter().any(removes) {
+                emit(Event::Noted(format!(
+                    "the last turn of {name} has failed, so `apply` removes the orphaned files that its services watch"
+                )));
+            }
             status.requested.push(index);
         } else {
             role.progress = RoleProgress::Done;

@@ -4,10 +4,11 @@ use super::event::{Event, OrphanOutcome, Summary};
 use super::executor::{Run, check};
 use super::removal_refreshes::UnmanagedRefreshes;
 use crate::collect::CollectTree as _;
-use crate::kinds::{Directory, Edit, Package, Service};
+use crate::kinds::{Directory, Edit, File, Package, Service, Symlink};
+use crate::model::run::updates::RoleUpdate;
 use crate::model::{
     Catalog, Check, Effect, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Orphan, Ownership,
-    Resource, Result, System, SystemError,
+    RefreshAction, Resource, Result, System, SystemError,
 };
 use crate::plan::{
     Bounds, Planned, Removals, call_kind_catching_panics, list_files_of_programs, plan_orphan, share_edited_file,
@@ -323,11 +324,10 @@ impl Run<'_, '_> {
         }
     }
 
-    /// Takes the orphans that a failed service watches, if a pull prunes and only services have failed. Such an orphan
-    /// would otherwise prevent its own removal, and no operator is logged in to delete it.
+    /// Takes the orphans that a failed service watches, if the run prunes and only services have failed. Such an orphan
+    /// would otherwise prevent its own removal.
     fn take_causes_of_failure(&self, catalog: &Catalog, orphans: &mut Vec<Orphan>) -> Vec<Orphan> {
         let may_prune = self.options.prune
-            && self.exchange.extras().is_pulled
             && self.store.ledger().damage.is_none()
             && self.turns.postponed.is_empty();
         if !may_prune || self.failed.is_empty() || self.failed.values().any(|id| id.kind.as_str() != "core.service") {
@@ -347,6 +347,22 @@ impl Run<'_, '_> {
             !holds.contains_key(&orphan.id) && removals.watchers_of(&orphan.id).iter().any(has_failed)
         };
         orphans.extract_if(.., is_cause).collect()
+    }
+
+    /// Removes the files that a failed turn may have added to an unhealthy role, even without `--prune`. The previous
+    /// definition could not repair the role otherwise.
+    pub(super) fn prune_remains_of_turn(&mut self, catalog: &Catalog, update: &RoleUpdate) {
+        let all = self.store.ledger().prunable_orphans(catalog);
+        if !self.part.covers_orphans() || !self.store.ledger().damage.is_none() {
+            return;
+        }
+
+        let removals = Removals::new(catalog, &all, self.store.relations(), self.system);
+        let is_watched = |orphan: &&Orphan| is_remnant_of(update, &orphan.id, &removals.watchers_of(&orphan.id));
+        let remains: Vec<Orphan> = all.iter().filter(is_watched).cloned().collect();
+        if !remains.is_empty() {
+            self.prune_orphans(catalog, &remains);
+        }
     }
 
     pub(super) fn predict_removal(&self, catalog: &Catalog, orphan: &Orphan, removals: &Removals<'_>) -> Planned {
@@ -575,6 +591,12 @@ impl Run<'_, '_> {
             )));
         }
     }
+}
+
+/// Returns whether an orphan is a file or an edit that a service of the role watches.
+fn is_remnant_of(update: &RoleUpdate, orphan: &ResourceId, watchers: &[(ResourceId, RefreshAction)]) -> bool {
+    let is_own = |(watcher, _): &(ResourceId, _)| update.services.iter().any(|(service, _)| service == watcher);
+    [File::KIND, Edit::KIND, Symlink::KIND].contains(&orphan.kind.as_str()) && watchers.iter().any(is_own)
 }
 
 pub(super) fn describe_hold(user: &ResourceId) -> String {

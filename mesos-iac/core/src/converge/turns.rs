@@ -10,7 +10,7 @@ use super::executor::{Run, check};
 use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
 use crate::collect::CollectTree as _;
-use crate::model::run::turns::{DenialReason, RoleProgress, TurnReply, TurnStatus};
+use crate::model::run::turns::{DenialReason, Health, RoleProgress, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{AfterFailure, Catalog, Check, Entry, Error, Result, short_role_name};
 use crate::plan::{Planned, call_kind_catching_panics, plan_removals};
@@ -367,7 +367,12 @@ impl<'c> Run<'c, '_> {
         for id in self.turns.gate.late.keys() {
             self.values.refreshed_early.remove(id);
         }
-        self.turns.gate.grant(roles.into_iter().collect_tree());
+        self.turns.gate.grant(roles.iter().copied().collect_tree());
+        for role in roles {
+            if self.turns.continued_roles.contains(&role) && self.turns.status.roles[role].health != Health::Healthy {
+                self.prune_remains_of_turn(catalog, &updates[role]);
+            }
+        }
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
         // changed while they waited.
         for (index, entry) in self.turns.gate.deferred.clone() {

@@ -310,12 +310,16 @@ fn add_triggers_to_updates(updates: &mut HostUpdates, catalog: &Catalog) {
         .flat_map(|role| role.resources.clone())
         .collect_tree();
     for role in &mut updates.roles {
-        let own = catalog
-            .entries
-            .iter()
-            .filter(|entry| role.resources.contains(&entry.id));
-        let triggers = own.flat_map(|entry| &entry.refresh_on).map(|trigger| &trigger.on);
-        let foreign: Vec<_> = triggers.filter(|id| !rolling.contains(*id)).cloned().collect();
-        role.resources.extend(foreign);
+        // A trigger has triggers of its own, such as the source file of a command that generates a configuration.
+        let mut count = 0;
+        while std::mem::replace(&mut count, role.resources.len()) < role.resources.len() {
+            let own = catalog
+                .entries
+                .iter()
+                .filter(|entry| role.resources.contains(&entry.id));
+            let triggers = own.flat_map(|entry| &entry.refresh_on).map(|trigger| &trigger.on);
+            let foreign: Vec<_> = triggers.filter(|id| !rolling.contains(*id)).cloned().collect();
+            role.resources.extend(foreign);
+        }
     }
 }
