@@ -30,7 +30,7 @@ pub(super) fn find_edit_conflicts(nodes: &[Node], host: &HostName) -> Problems {
             for edit in edits.filter(|edit| may_both_apply(edit, owner)) {
                 if Edit::owner_prevents_edits(&*owner.draft.parts.resource) {
                     let message = format!("edits {path}, but {} manages the whole file", owner.id());
-                    let hint = "make the change in that resource, for example with `.amend(…)`; an edit can change declared content only if neither has a secret or an observed value";
+                    let hint = "make the change in that resource, for example with `.amend(…)`; an edit can change only the text of a `file`, and only outside of `when_observed`";
                     problems.push(conflict_error(edit, owner, message, host).hint(hint));
                 }
             }

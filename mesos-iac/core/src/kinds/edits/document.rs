@@ -3,6 +3,7 @@
 //! The YAML parser locates the keys of both formats. The changed text is parsed again and compared with the intended
 //! data, so a construct that this module misjudges causes an error instead of a wrong file.
 
+use crate::model::SecretForm;
 use libyaml_safer::{EventData, MappingStyle, SequenceStyle};
 use mesos_iac_jinja::yaml::Events;
 use serde::{Deserialize, Serialize};
@@ -124,21 +125,6 @@ fn nest(keys: &[String], value: &Json) -> Json {
         .fold(value.clone(), |inner, key| json!({ key: inner }))
 }
 
-/// Returns whether JSON allows the character in text, but YAML rejects it or reads it as a line break.
-const fn is_special_in_yaml(c: char) -> bool {
-    matches!(
-        c,
-        '\u{7f}'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}'
-    )
-}
-
-fn escape_for_yaml(c: char) -> String {
-    match is_special_in_yaml(c) {
-        true => format!("\\u{:04x}", u32::from(c)),
-        false => c.to_string(),
-    }
-}
-
 /// Returns JSON in a form that the YAML parser accepts, with every value at its position.
 fn mask_json(text: &str) -> String {
     let mask = |byte: u8| match byte {
@@ -151,7 +137,7 @@ fn mask_json(text: &str) -> String {
 }
 
 /// Writes a value in YAML's flow style. Text has quotes unless YAML 1.1 and 1.2 both read it as text.
-fn yaml_inline(value: &Json) -> String {
+pub(super) fn yaml_inline(value: &Json) -> String {
     let is_plain = |text: &str| {
         text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '/')
             && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./".contains(c))
@@ -160,7 +146,7 @@ fn yaml_inline(value: &Json) -> String {
     };
     match value {
         Json::String(text) if is_plain(text) => text.clone(),
-        Json::String(_) => value.to_string().chars().map(escape_for_yaml).collect(),
+        Json::String(text) => format!("\"{}\"", SecretForm::Yaml.escaped(text)),
         // YAML 1.1 reads an exponent only after a dot, and with a sign.
         Json::Number(number) => match number.to_string().split_once('e') {
             Some((digits, exponent)) => {

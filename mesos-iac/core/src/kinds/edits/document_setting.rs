@@ -2,6 +2,7 @@ use super::document::Format;
 use super::edit::{Edit, EditOptions, Rule, create_method, verify_method};
 use super::text::Lines;
 use crate::kinds::prelude::*;
+use crate::model::SecretForm;
 use crate::words::SECRET_FIELD;
 use minijinja::value::{Serde, Value, ValueKind};
 use serde_json::Value as Json;
@@ -188,6 +189,15 @@ impl DocumentSetting {
     pub(super) fn key_like(&self, other: &Self) -> Option<String> {
         let is_position = |key: &String| key == "-" || key.parse::<usize>().is_ok();
         (self.format == other.format && !self.keys.iter().any(is_position)).then(|| self.keys.join("\0") + "\0")
+    }
+
+    /// Returns the form in which the document has a secret of this setting. Returns `None` if only the host knows the
+    /// type of the value.
+    pub(super) fn form_of_secrets(&self) -> Option<SecretForm> {
+        self.is_text.then_some(match self.format {
+            Format::Json => SecretForm::Json,
+            Format::Yaml => SecretForm::Yaml,
+        })
     }
 
     /// Fails if the document has the key only with other nesting, such as `a.b: 1` for `a: {b: 1}`. Some programs read

@@ -14,7 +14,7 @@ use crate::kinds::files::file::{File, path_digest};
 use crate::kinds::files::shared_config::SharedConfig;
 use crate::kinds::files::symlink::Symlink;
 use crate::kinds::prelude::*;
-use crate::model::{Catalog, Entry, is_public};
+use crate::model::{Catalog, Entry, SecretForm, StandIns, is_public};
 use std::any::Any;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -233,16 +233,37 @@ impl Edit {
     }
 
     /// Applies the edit to the declared content of a file. Returns `None` if the file keeps the content on the host, or
-    /// if the file or the edit contains a secret or an observed value.
+    /// if only the host can render the file or the edit.
     pub(crate) fn apply_to_file(&self, file: &File) -> Option<Result<File>> {
-        let content = constant_bytes(file.content().filter(|_| !file.keeps_content())?)?;
-        let text = match &self.content {
-            Some(text) => Some(constant_bytes(text)?),
-            None => None,
+        let mut stand_ins = StandIns::default();
+        let mut hide = |content: &Content, form| match content.plain_bytes() {
+            Some(bytes) => Some(bytes),
+            None => stand_ins.hide(content, form).map(String::into_bytes),
         };
-        let mut lines = Lines::parse(&content);
-        let applied = self.apply_rule(&mut lines, text.as_deref());
-        Some(applied.and_then(|_| file.with_edited_content(&lines.to_bytes(), self.verify.as_ref())))
+        let declared = file.content().filter(|_| !file.keeps_content())?;
+        let before = hide(declared, None)?;
+        let text = match (&self.content, &self.rule) {
+            (None, _) => None,
+            (Some(text), Rule::Document(setting)) if text.plain_bytes().is_none() => {
+                Some(hide(text, Some(setting.form_of_secrets()?))?)
+            }
+            (Some(text), Rule::Setting(_)) => Some(hide(text, Some(SecretForm::Ini))?),
+            (Some(text), Rule::Line(_)) => Some(hide(text, Some(SecretForm::Line))?),
+            (Some(text), _) => Some(hide(text, None)?),
+        };
+
+        let mut lines = Lines::parse(&before);
+        let edited = self.apply_rule(&mut lines, text.as_deref()).and_then(|_| {
+            let is_plain = self.content.iter().chain([declared]).all(|it| it.plain_bytes().is_some());
+            match (lines.to_bytes(), is_plain) {
+                (after, _) if after == before => Ok(declared.clone()),
+                (after, true) => Ok(Content::bytes(&after)),
+                (after, false) => String::from_utf8(after)
+                    .map(|after| stand_ins.restore(&after))
+                    .map_err(|_| Error::message("the edit changes a part of a secret: narrow its pattern")),
+            }
+        });
+        Some(edited.and_then(|content| file.with_edited_content(content, self.verify.as_ref())))
     }
 
     /// Applies the edit to `current`, the content of the file (`None` if the file is missing). Returns `None` if

@@ -1,6 +1,7 @@
 //! Edits, which manage a part of a file.
 
 mod block;
+mod data_file;
 mod document;
 mod document_setting;
 pub(super) mod edit;
@@ -13,6 +14,7 @@ pub(super) mod text;
 mod yaml_data;
 
 pub use block::{BlockBuilder, block};
+pub(super) use data_file::DataFormat;
 #[cfg(feature = "controller")]
 pub(crate) use document::Format as DocumentFormat;
 #[cfg(feature = "controller")]

@@ -5,6 +5,7 @@ use super::file_attributes::IMMUTABLE;
 use super::shared_config::SharedConfig;
 use crate::kinds::accounts::access_files::AccessFile;
 use crate::kinds::accounts::login::reason_to_keep_lines;
+use crate::kinds::edits::DataFormat;
 use crate::kinds::packages::dpkg_divert::diverted_entry;
 use crate::kinds::prelude::*;
 use crate::model::{FileDraft, check_content_length};
@@ -96,6 +97,34 @@ pub struct FileBuilder {
     deferred_error: DeferredError,
 }
 
+#[reference]
+impl FileBuilder {
+    /// Sets the content to a struct or a map, written as YAML. Secrets are escaped.
+    pub fn yaml(self, data: impl Serialize) -> Self {
+        self.data(DataFormat::Yaml, &data)
+    }
+
+    /// Sets the content to a struct or a map, written as JSON. Secrets are escaped.
+    pub fn json(self, data: impl Serialize) -> Self {
+        self.data(DataFormat::Json, &data)
+    }
+
+    /// Sets the content to a struct or a map, written as TOML. Secrets are escaped, and `None` omits its key.
+    pub fn toml(self, data: impl Serialize) -> Self {
+        self.data(DataFormat::Toml, &data)
+    }
+
+    /// Sets the content to a struct or a map, written as INI. A nested map is a section, and `None` omits its key.
+    pub fn ini(self, data: impl Serialize) -> Self {
+        self.data(DataFormat::Ini, &data)
+    }
+
+    fn data(mut self, format: DataFormat, data: &impl Serialize) -> Self {
+        self.content = self.deferred_error.catch(format.write(data)).map(ContentSource::Ready);
+        self
+    }
+}
+
 named_on_method!(FileBuilder);
 attribute_methods!(FileBuilder);
 
@@ -185,14 +214,15 @@ impl File {
     }
 
     /// Returns a copy with the content that an edit has produced, and with the `verify` command of that edit.
-    pub(in crate::kinds) fn with_edited_content(&self, content: &[u8], verify: Option<&CommandLine>) -> Result<Self> {
+    pub(in crate::kinds) fn with_edited_content(&self, content: Content, verify: Option<&CommandLine>) -> Result<Self> {
         if verify.is_some() && self.verify.is_some() && verify != self.verify.as_ref() {
             return Err(Error::message("the edit and its file have different `verify` commands"));
         }
         let mut file = self.clone();
-        if self.content.as_ref().and_then(Content::plain_bytes).as_deref() != Some(content) {
-            file.content = Some(Content::bytes(content));
+        if content.is_secret() {
+            file.attributes.mode.get_or_insert(Mode::SECRET);
         }
+        file.content = Some(content);
         file.verify = file.verify.or(verify.cloned());
         Ok(file)
     }

@@ -298,7 +298,7 @@ impl Access for NftablesTable {
         let mut table = self.clone();
         let rules = table.files.first_mut()?;
         *rules = rules
-            .with_edited_content(keep_openings(old, new, ports)?.as_bytes(), None)
+            .with_edited_content(Content::text(keep_openings(old, new, ports)?), None)
             .ok()?;
         Some(Box::new(table))
     }

@@ -10,8 +10,27 @@ use std::fmt;
 
 /// The content of a file, as a sequence of parts. Each part is text, bytes, or a reference to a secret or an observed
 /// value.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct Content(Vec<Segment>);
+
+/// The only key of the JSON of content within [`tagging_content`].
+pub(crate) const CONTENT_FIELD: &str = "mesos_iac.content";
+
+scoped_tls::scoped_thread_local!(static TAGS_CONTENT: ());
+
+/// Runs `serialize` so that its result tells content from a user's lists.
+pub(crate) fn tagging_content<T>(serialize: impl FnOnce() -> T) -> T {
+    TAGS_CONTENT.set(&(), serialize)
+}
+
+impl Serialize for Content {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match TAGS_CONTENT.is_set() {
+            true => serializer.collect_map([(CONTENT_FIELD, &self.0)]),
+            false => serializer.serialize_newtype_struct("Content", &self.0),
+        }
+    }
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -241,6 +260,17 @@ impl Content {
         }
         lines.extend((!line.0.is_empty()).then_some(line));
         Some(lines)
+    }
+
+    /// Returns the text, with the result of `replace` in place of each secret and observed value. Returns `None` for
+    /// binary content, and for a template that the host renders.
+    pub(super) fn replace_values(&self, mut replace: impl FnMut(Self) -> Option<char>) -> Option<String> {
+        let parts = self.0.iter().map(|segment| match segment {
+            Segment::Text(text) => Some(text.to_string()),
+            Segment::Secret(_) | Segment::Formed(_) => replace(Self(vec![segment.clone()])).map(String::from),
+            Segment::Bytes(_) | Segment::Template(_) => None,
+        });
+        parts.collect()
     }
 
     /// Returns the text with each secret replaced by `stand_in`. Omits binary parts.

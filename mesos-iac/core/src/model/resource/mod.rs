@@ -18,6 +18,7 @@ mod revert;
 mod run_context;
 mod safeguard;
 mod shared;
+mod stand_ins;
 mod step;
 
 pub use access::{Access, Grant};
@@ -29,7 +30,7 @@ pub(crate) use catalog_part::CatalogPart;
 pub(crate) use catalog_part::find_unselected_subscribers;
 pub use check::{Change, Check, Diff, Shown};
 pub(crate) use check::{MAX_SHOWN_BYTES, hex};
-pub(crate) use content::check_content_length;
+pub(crate) use content::{CONTENT_FIELD, check_content_length, tagging_content};
 pub use content::{Content, ContentSource, IntoContent};
 pub use converge::{
     AfterFailure, Converge, Kind, RefreshAction, Refreshed, Reload, Rerun, Resource, Restart, Timing, Work,
@@ -45,6 +46,7 @@ pub(crate) use run_context::ManagedObjects;
 pub use run_context::RunContext;
 pub(crate) use safeguard::Occasion;
 pub use safeguard::{Safeguard, SafeguardBuilder, safeguard};
+pub(crate) use stand_ins::StandIns;
 pub use step::Step;
 
 pub(crate) use artifact::{ARCHIVE_LIST, archive_marker};

@@ -61,6 +61,10 @@ forms! {
         Sql,
         /// Text between single quotes in MySQL or MariaDB. Quotes and backslashes are doubled.
         MySql,
+        /// Text between double quotes in YAML or TOML. Special characters are escaped.
+        Yaml,
+        /// A value in an INI file, which has no escapes: one line without surrounding spaces or a final backslash.
+        Ini,
     }
 }
 
@@ -93,7 +97,8 @@ impl SecretForm {
             Self::NameAndPassword => "`NAME:PASSWORD` on one line",
             Self::ZooKeeperPassword => "text without `@`, `/`, white space or control characters",
             Self::JavaProperty => "one ASCII word without `\\`",
-            Self::Json => "UTF-8 text",
+            Self::Json | Self::Yaml => "UTF-8 text",
+            Self::Ini => "one line without surrounding spaces or a final backslash",
             Self::Sql | Self::MySql => "UTF-8 text without NUL characters",
         }
     }
@@ -109,13 +114,14 @@ impl SecretForm {
             Self::NameAndPassword => is_line() && text.find(':').is_some_and(|at| at > 0),
             Self::ZooKeeperPassword => is_word() && !text.contains(['@', '/']),
             Self::JavaProperty => is_word() && text.is_ascii() && !text.contains('\\'),
-            Self::Json => true,
+            Self::Json | Self::Yaml => true,
+            Self::Ini => is_line() && text.trim() == text && !text.ends_with('\\'),
             Self::Sql | Self::MySql => !text.contains('\0'),
         }
     }
 
     /// Returns the text in this format, or `None` if the format can't represent it.
-    pub(super) fn try_escape(self, text: &str) -> Option<String> {
+    pub(crate) fn try_escape(self, text: &str) -> Option<String> {
         self.accepts(text).then(|| self.escaped(text))
     }
 
@@ -124,9 +130,10 @@ impl SecretForm {
     #[must_use]
     pub fn escaped(self, text: &str) -> String {
         match self {
-            Self::Word | Self::Line | Self::NameAndPassword | Self::ZooKeeperPassword | Self::JavaProperty => {
+            Self::Word | Self::Line | Self::NameAndPassword | Self::ZooKeeperPassword | Self::JavaProperty | Self::Ini => {
                 text.to_owned()
             }
+            Self::Yaml => Self::Json.escaped(text).chars().map(escape_for_yaml).collect(),
             Self::Json => {
                 let quoted = serde_json::Value::from(text).to_string();
                 let within = quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
@@ -151,6 +158,21 @@ impl SecretForm {
     }
 }
 
+/// Returns whether JSON allows the character in text, but YAML rejects it or reads it as a line break.
+const fn is_special_in_yaml(c: char) -> bool {
+    matches!(
+        c,
+        '\u{7f}'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}'
+    )
+}
+
+fn escape_for_yaml(c: char) -> String {
+    match is_special_in_yaml(c) {
+        true => format!("\\u{:04x}", u32::from(c)),
+        false => c.to_string(),
+    }
+}
+
 impl fmt::Display for SecretForm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -164,6 +186,8 @@ impl fmt::Display for SecretForm {
             Self::HaProxyWord => "an HAProxy argument",
             Self::Sql => "an SQL string",
             Self::MySql => "a MySQL string",
+            Self::Yaml => "a YAML or TOML string",
+            Self::Ini => "a value of an INI file",
         })
     }
 }
