@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// Stands for the address of the host in a health check. It is from the range that RFC 6666 reserves for discarding.
+/// Stands for the address of the host in a rolling update. It is from the range that RFC 6666 reserves for discarding.
 const OWN_ADDRESS: &str = "100::5e1f:5e1f";
 
 /// The subject of a block. A snapshot has its blocks in this order.
@@ -217,14 +217,10 @@ fn serialize_update(update: &UpdateDescription<'_>, address: Option<IpAddr>) -> 
     let json = serde_json::to_string(&(environment, group, after, rules))?;
 
     Ok(match address {
-        Some(own) => json.replace(&http_check(&own.to_string()), &http_check(OWN_ADDRESS)),
+        // Inside of a longer text, the quotes would be escaped.
+        Some(own) => json.replace(&format!(":\"{own}\""), &format!(":\"{OWN_ADDRESS}\"")),
         None => json,
     })
-}
-
-/// Returns the start of the JSON of a check. A user's text cannot contain it, because its quotes are escaped.
-fn http_check(address: &str) -> String {
-    format!(r#"{{"Http":{{"address":"{address}""#)
 }
 
 fn format_update(json: &str) -> serde_json::Result<Vec<String>> {

@@ -6,7 +6,7 @@ use crate::lint::{Finding, Level, Lint, LintCx};
 use crate::lint_rule;
 use crate::model::attributes::usage::Usage;
 use crate::model::{Cluster, Host, Origin, Scope, short_role_name};
-use crate::words::{Location, fold_names};
+use crate::words::{Location, fold_names, join_list};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lint for a value of an attribute that has no effect on any of its hosts.
@@ -132,5 +132,23 @@ fn check_groups(cx: &LintCx<'_>) {
             "no host has the {scope} `{name}`, so its settings have no effect"
         ));
         cx.report(finding.at("declared", at.clone()).hint(hint));
+    }
+    check_tested_systems(cx, &systems);
+}
+
+/// Reports the conditions that misname a declared system. A role may well test for a system that no host has.
+fn check_tested_systems(cx: &LintCx<'_>, declared: &BTreeSet<&str>) {
+    for (role, id) in cx.compiled().usage.0.iter().flat_map(|usage| &usage.tested_systems) {
+        let name = id.to_lowercase().replace(' ', "");
+        let name = name.trim_end_matches(|c: char| !c.is_alphabetic());
+        let is_meant = declared.contains(name) || ["redhat", "suse"].contains(&name);
+        if is_meant && !declared.contains(id.as_str()) {
+            let role = short_role_name(role);
+            let finding = UNREAD_ATTRIBUTE.finding(format!("no host has the os `{id}`, so a condition of role {role} never holds"));
+            cx.report(finding.hint(format!(
+                "name a system without its family or version, or use `Condition::family(…)`; the hosts declare: {}",
+                join_list(declared)
+            )));
+        }
     }
 }

@@ -106,10 +106,11 @@ impl Predicate for FactPredicate {
             ))
         };
         match self {
-            Self::Os(id) => host
-                .os()
-                .map(|os| os.id == *id)
-                .ok_or_else(|| undeclared("operating system")),
+            Self::Os(id) => {
+                usage::record_tested_system(id);
+                let os = host.os().ok_or_else(|| undeclared("operating system"))?;
+                Ok(os.id == *id)
+            }
             Self::Family(families) => Ok(families.contains(&host.require_family()?)),
             Self::Arch(arch) => host.arch().map(|a| a == arch).ok_or_else(|| undeclared("architecture")),
         }

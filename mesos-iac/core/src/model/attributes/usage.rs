@@ -20,6 +20,8 @@ pub(crate) struct Usage {
     reads: BTreeMap<usize, Vec<Read>>,
     /// The role, the text and the result of each evaluated condition.
     pub(crate) conditions: BTreeSet<(&'static str, String, bool)>,
+    /// The role and the ID of each system that a condition tests for.
+    pub(crate) tested_systems: BTreeSet<(&'static str, String)>,
     pub(crate) hosts_with_false_conditions: BTreeSet<usize>,
     /// The roles that may read more: their code has failed, or may branch on a value.
     pub(crate) uncertain_roles: BTreeSet<&'static str>,
@@ -61,6 +63,7 @@ impl Usage {
             self.reads.entry(host).or_default().extend(reads);
         }
         self.conditions.extend(other.conditions);
+        self.tested_systems.extend(other.tested_systems);
         self.hosts_with_false_conditions
             .extend(other.hosts_with_false_conditions);
         self.uncertain_roles.extend(other.uncertain_roles);
@@ -123,6 +126,10 @@ pub(super) fn record_condition(host: usize, text: String, holds: bool) {
         usage.conditions.insert((usage.role, text, holds));
         usage.hosts_with_false_conditions.extend((!holds).then_some(host));
     });
+}
+
+pub(super) fn record_tested_system(id: &str) {
+    update(|usage| usage.tested_systems.insert((usage.role, id.to_owned())));
 }
 
 pub(in crate::model) fn record_failure(role: &'static str) {

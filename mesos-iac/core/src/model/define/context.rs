@@ -641,6 +641,7 @@ impl<'w> Cx<'w> {
     #[track_caller]
     pub fn observe<T>(&mut self, observation: Observation<T>) -> Result<Observed<T>> {
         let at = Location::caller();
+        let has_name = observation.has_name();
         let earlier = observation.is_completion().then(|| {
             let own = self
                 .drafts
@@ -651,9 +652,14 @@ impl<'w> Cx<'w> {
             own.map(|(index, _)| Handle::<()>::new(self.host.index(), index))
                 .collect::<Vec<_>>()
         });
-        let (parts, value) = observation
+        let (mut parts, mut value) = observation
             .build(&self.host, earlier)
             .map_err(|error| convert_to_problems(error, self.role, self.host.label(), ("observed", &at), None))?;
+
+        // A read at another point of the run is another value, unless the role has given it the same name.
+        while !has_name && self.drafts.has_in_other_order(&parts) {
+            value = value.renamed(&mut parts)?;
+        }
         self.push_draft::<()>(parts, at, "Observation");
         Ok(value)
     }

@@ -660,6 +660,21 @@ pub struct Drafts {
     pub(crate) has_failed: bool,
 }
 
+impl Drafts {
+    /// Returns whether the resource of `parts` is already declared, with other dependencies.
+    pub(super) fn has_in_other_order(&self, parts: &Parts) -> bool {
+        // Two handles can stand for the same resource.
+        let resolve = |dependency: &Dependency| match dependency {
+            Dependency::Handle { draft: Some(draft), .. } => {
+                (self.resources.get(*draft)).map(|draft| Dependency::Id(Ok(draft.parts.id.clone())))
+            }
+            other => Some(other.clone()),
+        };
+        let mut earlier = self.resources.iter().filter(|draft| draft.parts.id == parts.id);
+        earlier.any(|draft| !draft.parts.after.iter().map(resolve).eq(parts.after.iter().map(resolve)))
+    }
+}
+
 /// A resource as a role declared it, before the catalog is compiled.
 #[derive(Debug, Clone)]
 pub struct Draft {

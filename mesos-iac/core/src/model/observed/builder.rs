@@ -138,7 +138,7 @@ impl<T> Observation<T> {
     }
 
     /// Sets the name under which reports show the value. Defaults to the path or the command. Observations with the
-    /// same name are read only once.
+    /// same name are read only once. Without a name, their dependencies must be equal too.
     pub fn named(mut self, name: impl Into<String>) -> Self {
         self.options.name = Some(name.into());
         self
@@ -205,6 +205,10 @@ impl<T> Observation<T> {
             ))),
         });
         self
+    }
+
+    pub(crate) const fn has_name(&self) -> bool {
+        self.options.name.is_some()
     }
 
     pub(crate) const fn is_completion(&self) -> bool {

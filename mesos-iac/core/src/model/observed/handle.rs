@@ -1,10 +1,11 @@
-use super::{ObservedType, RemoteValue};
+use super::{ObservedType, RemoteValue, ValueReader};
 use crate::model::{
-    Content, ContentSource, Dependencies, Dependency, Error, FormedSecret, IntoContent, Kind as _, ReadSystem, Result,
+    Content, ContentSource, Dependencies, Dependency, Error, FormedSecret, IntoContent, Kind as _, Parts, ReadSystem, Result,
     SecretForm,
 };
 use crate::words::{ResourceId, Secret, SecretSource, ValueRef};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use std::any::Any;
 use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
@@ -39,6 +40,16 @@ impl<T> Observed<T> {
             is_json: false,
             of_type: PhantomData,
         }
+    }
+
+    /// Gives the observation in `parts` the next free name, and returns the reference to it.
+    pub(in crate::model) fn renamed(mut self, parts: &mut Parts) -> Result<Self> {
+        self.value.name.push_str(" again");
+        if let Some(reader) = (&mut *parts.resource as &mut dyn Any).downcast_mut::<ValueReader>() {
+            reader.name.clone_from(&self.value.name);
+        }
+        parts.id = parts.resource.id()?;
+        Ok(self)
     }
 
     fn secret_source(&self) -> SecretSource {

@@ -168,7 +168,7 @@ fn stop_reason(error: &minijinja::Error) -> Option<StopReason> {
 pub(in crate::model) fn describe_failure(error: &minijinja::Error) -> Node {
     match stop_reason(error) {
         Some(StopReason::Limit(reason)) => Node::Failed(Stop::Limit(reason)),
-        Some(StopReason::Secret(reason)) => Node::failed(reason),
+        Some(StopReason::Secret(reason) | StopReason::Unset(reason)) => Node::failed(reason),
         None if error.kind() == minijinja::ErrorKind::UndefinedError => {
             Node::Undefined(error.detail().unwrap_or("a value is undefined").into())
         }

@@ -61,6 +61,7 @@ fn format_line_suffix(line: Option<usize>) -> String {
 pub(super) enum StopReason {
     Secret(String),
     Limit(String),
+    Unset(String),
 }
 
 impl StopReason {
@@ -75,6 +76,7 @@ impl StopReason {
             .to_owned();
         match self {
             Self::Secret(why) => TemplateError::SecretTransformed { template, line, why },
+            Self::Unset(why) => TemplateError::Render { template, line, why },
             Self::Limit(why) => TemplateError::TooLarge { template, line, why },
         }
     }

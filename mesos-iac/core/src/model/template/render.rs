@@ -3,13 +3,14 @@ use super::environment::with_environment;
 use super::error::{StopReason, convert_render_error};
 use super::limits::{MAX_TEXT_BYTES, text_length, text_limit_message};
 use super::secret_guard::{PrintableSecret, RenderGuard};
+use super::source::{UNSET_FIELD, describe_unset};
 use super::stand_ins::{numeric_stand_ins, string_stand_ins};
 use super::{TemplateError, TemplateSource};
 
 use crate::model::{Content, observed_value_references};
 use crate::words::SECRET_FIELD;
 use crate::words::secret::OBSERVED_VALUE_PREFIX;
-use minijinja::value::ValueKind;
+use minijinja::value::{Object, ValueKind};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, State, Value};
 use std::io;
 use std::sync::Arc;
@@ -194,12 +195,40 @@ fn holds_secret(json: &serde_json::Value) -> bool {
     }
 }
 
+/// The variables of a template, of which some have no value.
+#[derive(Debug)]
+struct IncompleteContext {
+    values: Value,
+    unset: Vec<&'static str>,
+    guard: Arc<RenderGuard>,
+}
+
+impl Object for IncompleteContext {
+    fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
+        match self.unset.iter().find(|name| key.as_str() == Some(name)) {
+            Some(name) => Some(self.guard.stop(StopReason::Unset(describe_unset(name))).into()),
+            None => self.values.get_item(key).ok().filter(|value| !value.is_undefined()),
+        }
+    }
+}
+
 fn context_to_template_value(context: &[(&'static str, serde_json::Value)], guard: &Arc<RenderGuard>) -> Value {
-    Value::from_pairs(
+    let values = Value::from_pairs(
         context
             .iter()
             .map(|(name, json)| (*name, json_to_template_value(json, guard))),
-    )
+    );
+
+    let unset = context.iter().filter(|(_, json)| json.get(UNSET_FIELD).is_some());
+    let unset: Vec<_> = unset.map(|(name, _)| *name).collect();
+    match unset.is_empty() {
+        true => values,
+        false => Value::from_object(IncompleteContext {
+            values,
+            unset,
+            guard: Arc::clone(guard),
+        }),
+    }
 }
 
 fn json_to_template_value(json: &serde_json::Value, guard: &Arc<RenderGuard>) -> Value {

@@ -148,7 +148,7 @@ impl RenderGuard {
 
     /// Records the reason for stopping, and returns an error that aborts the rendering immediately.
     pub(super) fn stop(&self, stop: StopReason) -> Error {
-        let (StopReason::Secret(reason) | StopReason::Limit(reason)) = &stop;
+        let (StopReason::Secret(reason) | StopReason::Limit(reason) | StopReason::Unset(reason)) = &stop;
         let error = Error::new(ErrorKind::InvalidOperation, reason.clone());
         self.record_stop(stop);
         error

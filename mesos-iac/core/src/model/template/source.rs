@@ -38,6 +38,13 @@ const EMBEDDED_FILE: &str = "mesos_iac.file:";
 /// The only key of the value that stands for an undefined variable.
 const ABSENT_FIELD: &str = "mesos_iac.absent";
 
+/// The only key of the value that stands for an attribute without a value. A template fails if it reads that.
+pub(super) const UNSET_FIELD: &str = "mesos_iac.unset";
+
+pub(super) fn describe_unset(field: &str) -> String {
+    format!("the attribute `{field}` is not set")
+}
+
 pub(super) fn absent() -> serde_json::Value {
     serde_json::json!({ ABSENT_FIELD: true })
 }
@@ -168,12 +175,17 @@ impl AttributeTemplate {
             .iter()
             .map(|field| (*field, (self.field)(host, field, JsonForm::Plain)))
             .collect();
-        let (mut context, mut unset) = (Vec::new(), Vec::new());
+        let (mut context, mut unset, mut required) = (Vec::new(), Vec::new(), Vec::new());
         for (field, result) in read {
             match result {
                 Err(error) if is_unset_option(&error, host) => {
                     context.push((field, serde_json::Value::Null));
                     unset.push(error);
+                }
+                // The template may read the attribute only in a branch that it skips.
+                Err(error) if unset_attribute(&error).is_some() => {
+                    context.push((field, serde_json::json!({ UNSET_FIELD: true })));
+                    required.push((field, error));
                 }
                 result => context.push((field, result?)),
             }
@@ -191,6 +203,10 @@ impl AttributeTemplate {
 
         render_cached(&self.source, &context).map_err(|error| {
             let message = error.to_string();
+            if let Some((_, error)) = required.iter().find(|(field, _)| message.contains(&describe_unset(field))) {
+                return error.clone();
+            }
+
             let lacks = |field: &str| {
                 let spellings = [format!("`host.{field}`"), format!("`host['{field}']`")];
                 host.host().is_pool() && spellings.iter().any(|path| message.contains(path.as_str()))
@@ -319,13 +335,17 @@ fn count_nulls(value: &serde_json::Value) -> usize {
     }
 }
 
+/// Returns the attribute, if an error only means that it has no value.
+fn unset_attribute(error: &Error) -> Option<&str> {
+    let Error::Attribute(error) = error else { return None };
+    match &**error {
+        crate::model::AttributeError::Unset { key, .. } => Some(key),
+        _ => None,
+    }
+}
+
 /// Returns whether an error only means that an attribute of the type `Option` has no value.
 fn is_unset_option(error: &Error, host: &HostView<'_>) -> bool {
-    let Error::Attribute(error) = error else { return false };
-    let crate::model::AttributeError::Unset { key, .. } = &**error else {
-        return false;
-    };
-
-    let spec = host.cluster().attributes().get(key);
+    let spec = unset_attribute(error).and_then(|key| host.cluster().attributes().get(key));
     spec.is_some_and(|spec| spec.type_name().starts_with("Option<"))
 }
