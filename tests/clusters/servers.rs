@@ -97,9 +97,9 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
             let app = |name| App::new(name, ["/bin/sleep", "infinity"]);
             cluster
                 .hosts_matching("server", |host| {
-                    host.role(Database::new("shop", password.clone()).before_clients())
-                        .role(MariaDatabase::new("shop", password.clone()).before_clients())
-                        .role(Redis::new(password.clone()).before_clients())
+                    host.role(Database::new("shop", password.clone()))
+                        .role(MariaDatabase::new("shop", password.clone()))
+                        .role(Redis::new(password.clone()))
                 })
                 .role(app("orders").database("shop"))
                 .role(app("blog").maria_database("shop"))

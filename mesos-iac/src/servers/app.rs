@@ -139,7 +139,7 @@ impl Declares for App {
             file(&path)
                 .content(variables)
                 .mode(0o600)
-                .after(self.environment.applied_logins(cx)),
+                .after(self.environment.local_servers(cx)),
         );
         self.environment.guard_databases(cx, name, &path, variables)?;
         let mut unit = service_unit(name, name, &self.command)

@@ -3,7 +3,7 @@
 use super::alerts::Alert;
 use super::backups::{Backups, Saved};
 use super::endpoints::Client;
-use super::logins::{DatabaseLogin, DatabaseUser, LoginsApplied, ServedDatabase, user_methods};
+use super::logins::{DatabaseLogin, DatabaseUser, ServedDatabase, user_methods};
 use super::postgres::{Layout, Postgres, PostgresSettings};
 use crate::prelude::*;
 
@@ -46,7 +46,6 @@ pub struct Database {
     users: Vec<DatabaseUser>,
     extensions: Vec<String>,
     networks: Vec<String>,
-    is_before_clients: bool,
 }
 
 impl Database {
@@ -60,7 +59,6 @@ impl Database {
             users: Vec::new(),
             extensions: Vec::new(),
             networks: Vec::new(),
-            is_before_clients: false,
         };
         database.user(name, password)
     }
@@ -182,14 +180,6 @@ impl Declares for Database {
         cx.expose(Saved::dump(format!("postgres-{name}"), program));
         cx.expose(Alert::job_failed("BackupFailed", &format!("postgres-backup-{name}")));
 
-        if self.is_before_clients {
-            let users = self
-                .users
-                .iter()
-                .map(|user| postgres_user(&user.name).port(port).identity());
-            let users = users.map(|id| Ok(crate::Dependency::Id(Ok(id?))));
-            LoginsApplied::expose(cx, Self::client(name), users.collect::<Result<_>>()?)?;
-        }
         self.served(port).expose(cx)
     }
 

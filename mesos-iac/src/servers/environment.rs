@@ -3,7 +3,6 @@
 use super::checks::check_word;
 use super::database::Database;
 use super::endpoints::{Client, addresses_of};
-use super::logins::LoginsApplied;
 use super::mariadb::MariaDatabase;
 use super::redis::Redis;
 use crate::prelude::*;
@@ -102,13 +101,6 @@ impl Environment {
             .iter()
             .map(|access| MariaDatabase::client(&access.database));
         postgres.chain(mariadb).chain(self.uses_redis.then(Redis::client))
-    }
-
-    /// Returns the signals that the environment file waits for.
-    pub(super) fn applied_logins(&self, cx: &Cx<'_>) -> Vec<Observed<()>> {
-        self.logins()
-            .filter_map(|client| LoginsApplied::find(cx, &client))
-            .collect()
     }
 
     pub(super) fn expose_clients(&self, cx: &mut ExposeCx<'_>) {

@@ -1,7 +1,7 @@
 //! The users of a database, and how its clients find it. PostgreSQL and MariaDB share this.
 
 use super::checks::{check_word, parse_network};
-use super::endpoints::{Client, Clients, Port, address_of, no_host_has_it, reachable_endpoints};
+use super::endpoints::{Clients, Port, address_of, no_host_has_it, reachable_endpoints};
 use crate::nearest;
 use crate::prelude::*;
 use std::collections::BTreeSet;
@@ -28,41 +28,6 @@ pub(super) struct DatabaseUser {
     pub(super) name: String,
     pub(super) password: Secret,
     pub(super) is_read_only: bool,
-}
-
-/// Endpoint that lets the clients of a service wait until it accepts their logins.
-#[derive(Debug, Clone)]
-pub(super) struct LoginsApplied {
-    client: Client,
-    signal: Observed<()>,
-}
-
-impl Endpoint for LoginsApplied {}
-
-impl LoginsApplied {
-    /// Exposes a signal that follows `logins`, or else the whole role.
-    pub(super) fn expose(cx: &mut ExposeCx<'_>, client: Client, logins: Vec<crate::Dependency>) -> Result<()> {
-        let signal = completed(format!("logins of {}", client.service));
-        let signal = cx.observe(logins.into_iter().fold(signal, crate::Observation::after))?;
-        cx.expose(Self { client, signal });
-        Ok(())
-    }
-
-    /// Returns the signal for a client. A server on the current host overrides the others.
-    pub(super) fn find(cx: &Cx<'_>, client: &Client) -> Option<Observed<()>> {
-        let is_here = cx
-            .endpoints_here::<Port>()
-            .iter()
-            .any(|port| port.service == client.service);
-        let mut all = cx.endpoints_here::<Self>();
-        if !is_here {
-            all.extend(cx.endpoints::<Self>().into_iter().map(|(_, one)| one));
-        }
-
-        all.into_iter()
-            .find(|one| one.client.service == client.service)
-            .map(|one| one.signal)
-    }
 }
 
 /// Endpoint of a database.
@@ -162,7 +127,7 @@ pub(super) fn find_login(
     }
 }
 
-/// Defines the methods that fill the fields `users`, `networks` and `is_before_clients` of a role.
+/// Defines the methods that fill the fields `users` and `networks` of a role.
 macro_rules! user_methods {
     () => {
         /// Adds a user with the rights of the owner.
@@ -188,13 +153,6 @@ macro_rules! user_methods {
         /// Also accepts connections from addresses or networks outside the cluster, such as `10.8.0.0/24`.
         pub fn open_to<N: Into<String>>(mut self, networks: impl IntoIterator<Item = N>) -> Self {
             self.networks.extend(networks.into_iter().map(Into::into));
-            self
-        }
-
-        /// Lets apps and PHP pools keep their login until the server has the new one. Their runs then need this host.
-        /// Do not use it for clients that pull, because `publish` cannot wait for a change on another host.
-        pub const fn before_clients(mut self) -> Self {
-            self.is_before_clients = true;
             self
         }
 

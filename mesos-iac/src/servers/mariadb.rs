@@ -5,7 +5,7 @@ use super::backups::{Backups, Saved};
 use super::checks::{check_line, check_port, check_word};
 use super::endpoints::{Client, Clients, Port};
 use super::host::require_debian;
-use super::logins::{DatabaseLogin, DatabaseUser, LoginsApplied, ServedDatabase, user_methods};
+use super::logins::{DatabaseLogin, DatabaseUser, ServedDatabase, user_methods};
 use crate::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -136,7 +136,6 @@ pub struct MariaDatabase {
     name: String,
     users: Vec<DatabaseUser>,
     networks: Vec<String>,
-    is_before_clients: bool,
 }
 
 impl MariaDatabase {
@@ -149,7 +148,6 @@ impl MariaDatabase {
             name: name.clone(),
             users: Vec::new(),
             networks: Vec::new(),
-            is_before_clients: false,
         };
         database.user(name, password)
     }
@@ -192,9 +190,6 @@ impl Declares for MariaDatabase {
             format!("mariadb-{}", self.name),
             [SNAPSHOT_SCRIPT, &self.name],
         ));
-        if self.is_before_clients {
-            LoginsApplied::expose(cx, Self::client(&self.name), Vec::new())?;
-        }
         self.served(cx.get(MariaDbSettings::PORT)?).expose(cx)
     }
 

@@ -221,7 +221,7 @@ impl Declares for PhpPool {
         let config = config.verify([&program, "--test", "--fpm-config", "{}"]);
         let config = cx.add(config.after((packages.clone(), account)));
         let variables = file(&variables_path).content(self.environment.to_file(cx, None)?);
-        let variables = cx.add(variables.mode(0o600).after(self.environment.applied_logins(cx)));
+        let variables = cx.add(variables.mode(0o600).after(self.environment.local_servers(cx)));
         let mut words = [&program, "--nodaemonize", "--fpm-config", &config_path]
             .map(str::to_owned)
             .to_vec();

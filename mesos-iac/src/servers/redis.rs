@@ -45,7 +45,6 @@ pub struct RedisSettings {
 #[must_use = "a role has no effect until it is passed to `.role(…)`"]
 pub struct Redis {
     password: Secret,
-    is_before_clients: bool,
 }
 
 /// The data that a client needs to connect to [`Redis`]; see [`Redis::login`].
@@ -73,15 +72,7 @@ impl Redis {
     pub const fn new(password: Secret) -> Self {
         Self {
             password,
-            is_before_clients: false,
         }
-    }
-
-    /// Lets apps and PHP pools keep their login until the server has the new one. Their runs then need this host.
-    /// Do not use it for clients that pull, because `publish` cannot wait for a change on another host.
-    pub const fn before_clients(mut self) -> Self {
-        self.is_before_clients = true;
-        self
     }
 
     /// Returns the endpoint that a role exposes to get access to the server.
@@ -169,9 +160,6 @@ impl Declares for Redis {
         cx.expose(ServedRedis { port, password });
         cx.expose(Saved::dump(SERVICE, [SNAPSHOT_SCRIPT, &port.to_string()]));
         cx.expose(Alert::service_down("redis-server"));
-        if self.is_before_clients {
-            super::logins::LoginsApplied::expose(cx, Self::client(), Vec::new())?;
-        }
         Ok(())
     }
 
@@ -188,6 +176,7 @@ impl Declares for Redis {
         );
         let unit = service("redis-server").enabled().running().listens_on(port);
         let unit = cx.add(unit.restart_on((config, include)));
+        cx.accepts_secret(&self.password);
         if cx.has_role::<Backups>() {
             let script = file(SNAPSHOT_SCRIPT).content(include_str!("scripts/redis-snapshot.sh"));
             cx.add(script.mode(0o755));

@@ -52,6 +52,11 @@ impl<'c> TurnGate<'c> {
         }
     }
 
+    /// Lets a resource change without a turn.
+    pub(super) fn exempt(&mut self, id: &ResourceId) {
+        self.owners.remove(id);
+    }
+
     pub(super) fn owning_roles(&self, entry: &Entry) -> &[usize] {
         self.owners.get(&entry.id).map_or(&[], Vec::as_slice)
     }

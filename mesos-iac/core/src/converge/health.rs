@@ -2,18 +2,12 @@
 //! the host.
 
 use super::event::Event;
+use crate::model::run::checks::{check_unit_is_active, run_checks, run_health_check};
 use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
-use crate::model::run::updates::{CompiledHostCheck, HostUpdates, RoleUpdate};
-use crate::model::{
-    CatalogPart, Check, Entry, Error, HttpQuestion, Ledger, ReadSystem, Result, SystemError, full_unit_name,
-    short_role_name,
-};
-use crate::plan::{Plan, Planned, PlannedOrphan, call_kind_catching_panics};
+use crate::model::run::updates::{HostUpdates, RoleUpdate};
+use crate::model::{CatalogPart, Error, Ledger, ReadSystem, Result, short_role_name};
+use crate::plan::{Plan, Planned, PlannedOrphan};
 use crate::state::UnfinishedRoles;
-use std::net::{IpAddr, Ipv4Addr};
-use std::time::Duration;
-
-const HTTP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Reads the status and health of one role on this host.
 pub(super) struct RoleInspector<'i> {
@@ -86,7 +80,7 @@ impl RoleInspector<'_> {
     }
 
     /// Returns whether the role has services, and all of them are stopped.
-    fn is_stopped(&self) -> bool {
+    pub(super) fn is_stopped(&self) -> bool {
         // Count a service as stopped only if the ledger already lists it as managed. A newly declared service may be
         // inactive just because it has never been started, while its predecessor still runs.
         let is_stopped = |(id, unit): &(_, String)| {
@@ -174,68 +168,4 @@ pub(crate) fn current_status(
         status.progress = RoleProgress::Done;
     }
     status
-}
-
-pub(super) fn run_checks(system: &dyn ReadSystem, checks: &[CompiledHostCheck]) -> Result<()> {
-    checks
-        .iter()
-        .try_for_each(|check| match run_health_check(system, check) {
-            Err(Error::System(SystemError::Unknowable { .. })) => Ok(()),
-            result => result,
-        })
-}
-
-fn run_health_check(system: &dyn ReadSystem, check: &CompiledHostCheck) -> Result<()> {
-    match check {
-        CompiledHostCheck::Probe(probe) if system.probe(probe)? => Ok(()),
-        CompiledHostCheck::Probe(probe) => Err(Error::message(format!(
-            "`{}` exited with status 1",
-            probe.invocation.command
-        ))),
-        CompiledHostCheck::Unit(name) => check_unit_is_active(system, &full_unit_name(name)),
-        CompiledHostCheck::Http { address, port, path } => check_http_status(system, *address, *port, path),
-        CompiledHostCheck::Resource(entry) => require_no_change(entry, system),
-    }
-}
-
-/// Returns an error that lists the differences between a resource and the host.
-pub(super) fn require_no_change(entry: &Entry, system: &dyn ReadSystem) -> Result<()> {
-    match call_kind_catching_panics("check", || entry.resource.behavior().check(system))? {
-        Check::NoChange => Ok(()),
-        Check::Change(diff) => {
-            let changes = diff.changes.iter();
-            let changes =
-                changes.map(|change| format!("{} is {}, expected {}", change.property, change.from, change.to));
-            Err(Error::message(format!(
-                "{}: {}",
-                entry.id,
-                changes.collect::<Vec<_>>().join("; ")
-            )))
-        }
-    }
-}
-
-fn check_unit_is_active(system: &dyn ReadSystem, unit: &str) -> Result<()> {
-    match system.unit(unit)?.active.as_str() {
-        "active" => Ok(()),
-        state => Err(Error::message(format!("{unit} is {state}, expected active"))),
-    }
-}
-
-fn check_http_status(system: &dyn ReadSystem, fallback: Option<IpAddr>, port: u16, path: &str) -> Result<()> {
-    let get = |address: IpAddr| {
-        system.http_get(&HttpQuestion {
-            address: (address, port).into(),
-            target: path.to_owned(),
-            credentials: None,
-            time_out: HTTP_TIMEOUT,
-        })
-    };
-    let answer = get(Ipv4Addr::LOCALHOST.into()).or_else(|error| fallback.map_or(Err(error), get))?;
-    match answer.status {
-        200 => Ok(()),
-        status => Err(Error::message(format!(
-            "GET {path} on port {port} returned {status}, expected 200"
-        ))),
-    }
 }

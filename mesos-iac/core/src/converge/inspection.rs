@@ -1,7 +1,8 @@
 //! Reads the facts about a host that its plan lacks. This module never changes the host.
 
 use super::drains::is_drain_in_place;
-use super::health::{RoleInspector, run_checks};
+use super::health::RoleInspector;
+use crate::model::run::checks::run_checks;
 use super::takeovers::find_takeovers;
 use crate::collect::CollectTree as _;
 use crate::model::run::turns::{Health, TurnStatus};

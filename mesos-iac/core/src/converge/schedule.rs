@@ -49,6 +49,18 @@ impl Schedule {
         self.ready.insert(index);
     }
 
+    /// Lets an entry go ahead without those of its unfinished dependencies that `is_ignored` selects.
+    pub(super) fn release(&mut self, index: usize, is_ignored: impl Fn(usize) -> bool) {
+        for dependency in (0..self.dependents.len()).filter(|dependency| is_ignored(*dependency)) {
+            let dependents = &mut self.dependents[dependency];
+            let count = dependents.extract_if(.., |dependent| *dependent == index).count();
+            self.unfinished[index] -= count;
+            if count > 0 && self.unfinished[index] == 0 {
+                self.ready.insert(index);
+            }
+        }
+    }
+
     /// Removes the entry at `index` from the set of ready entries.
     pub(super) fn remove_from_ready(&mut self, index: usize) {
         self.ready.remove(&index);

@@ -18,22 +18,9 @@ pub(crate) fn secrets_of_account(entry: &Entry) -> BTreeSet<SecretSource> {
     let changes_state =
         !behavior.effects().writes.is_empty() || entry.as_kind::<Command>().is_some() && behavior.step().is_none();
     match changes_state && has_lasting_effect(entry, &Diff::new()) {
-        true => stored_secrets(entry),
+        true => entry.stored_secrets(),
         false => BTreeSet::new(),
     }
-}
-
-/// Returns the secrets of a resource, with each hash or encoding replaced by the secrets that it is made of.
-pub(crate) fn stored_secrets(entry: &Entry) -> BTreeSet<SecretSource> {
-    let (mut work, mut stored) = (Vec::from_iter(entry.secrets().unwrap_or_default()), BTreeSet::new());
-    while let Some(source) = work.pop() {
-        match source {
-            SecretSource::PasswordHash(_, inner) | SecretSource::Exact(inner) => work.push(*inner),
-            SecretSource::Derived { sources, .. } => work.extend(sources),
-            source => drop(stored.insert(source)),
-        }
-    }
-    stored
 }
 
 impl<'c> Run<'c, '_> {
@@ -126,7 +113,7 @@ impl<'c> Run<'c, '_> {
                 };
                 received.contains(source) && may_be_new(source) && !contents.iter().any(is_in)
             };
-            (stored_secrets(entry).iter().any(is_missing) && !self.has_secrets_of(entry, earlier)).then(|| id.clone())
+            (entry.stored_secrets().iter().any(is_missing) && !self.has_secrets_of(entry, earlier)).then(|| id.clone())
         };
         self.store.undo.records().iter().filter_map(is_outdated).collect_tree()
     }

@@ -13,6 +13,12 @@ use std::time::{Duration, Instant};
 /// Maximum time that the run sleeps before it checks again for a stop request and for other work.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
+/// Time for which steps wait before the turns of a rolling update may start. Shorter waits don't affect the order.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Longest time for which a host leaves its steps to the scheduler.
+const LONGEST_BREAK: Duration = Duration::from_secs(1);
+
 /// An unfinished step, such as a wait or a reboot, whose dependencies have finished.
 pub(super) struct PendingStep<'c> {
     index: usize,
@@ -76,6 +82,24 @@ impl<'c> Run<'c, '_> {
                 }
                 None => self.steps.push(pending),
             }
+        }
+    }
+
+    /// Returns whether the host has only waited for a while, and may wait for the turn of another host.
+    pub(super) fn may_let_turns_start(&self) -> bool {
+        let is_patient = |pending: &PendingStep<'_>| pending.has_waited() && pending.elapsed() >= PATIENCE;
+        self.turns.is_active
+            && !self.exchange.extras().is_pulled
+            && self.turns.gate.granted.is_empty()
+            && !self.turns.leader.is_leading()
+            && self.steps.iter().all(is_patient)
+    }
+
+    /// Counts as waiting until the next attempt at a step, and answers the scheduler meanwhile.
+    pub(super) fn let_turns_start(&mut self, catalog: &'c Catalog) {
+        if !self.advance_turns(catalog) && self.turns.is_active {
+            let pauses = self.steps.iter().map(PendingStep::remaining_pause);
+            self.exchange.wait_at_most(pauses.fold(LONGEST_BREAK, Duration::min));
         }
     }
 

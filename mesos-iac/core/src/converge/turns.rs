@@ -9,6 +9,7 @@ use super::event::{Event, Outcome};
 use super::executor::{Run, check};
 use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
+use super::leader::LeaderState;
 use crate::collect::CollectTree as _;
 use crate::model::run::turns::{DenialReason, Health, RoleProgress, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainRule, HostUpdates, RoleUpdate};
@@ -50,6 +51,7 @@ pub(super) struct Turns<'c> {
     /// Resources that are postponed to a later run, because their role gets no further turn. A role that depends on
     /// such a resource cannot be updated either, and reports the outcome stored here.
     pub(super) postponed: HashMap<&'c ResourceId, TurnOutcome>,
+    pub(super) leader: LeaderState<'c>,
 }
 
 /// The fields of [`Turns`] that are saved before a reboot and restored afterward.
@@ -84,6 +86,10 @@ impl Turns<'_> {
         (0..self.updates.len())
             .filter(|role| !self.status.roles[*role].is_new)
             .collect_tree()
+    }
+
+    pub(super) fn is_abandoned(&self, role: usize) -> bool {
+        self.abandoned.contains_key(&role)
     }
 
     pub(super) fn role_name(&self, role: usize) -> String {
@@ -142,8 +148,10 @@ impl<'c> Run<'c, '_> {
             ..Turns::default()
         };
         if let Some(saved) = saved {
-            return self.turns.restore(saved);
+            self.turns.restore(saved);
+            return self.find_leader_work(catalog);
         }
+        self.find_leader_work(catalog);
         if self.store.unfinished_roles().is_damaged {
             self.emit(Event::Noted(
                 "turns.json in the stored state is unreadable, so each role gets a turn with its health checks"
@@ -246,17 +254,26 @@ impl<'c> Run<'c, '_> {
             self.end_turn(catalog);
             return true;
         }
+        if self.finish_leading() {
+            return true;
+        }
         self.update_role_progress(catalog);
         if self.postpone_abandoned_resources() {
             return true;
         }
-        let request = self.next_turn_request(catalog);
+        self.turns.status.is_polling = !self.steps.is_empty();
+        // A step that waits may be a condition for the turn. But it may also wait for the repair of a stopped role.
+        let may_start = |request: &TurnRequest| {
+            self.steps.is_empty() || request.roles.iter().all(|role| self.inspector(*role).is_stopped())
+        };
+        let request = self.next_turn_request(catalog).filter(may_start);
         if let Some(request) = &request
             && !self.inspect_requested_roles(&request.roles, catalog)
         {
             return true;
         }
-        self.turns.status.is_partial = request.as_ref().is_some_and(|request| request.is_partial);
+        self.turns.status.is_partial = request.as_ref().is_some_and(|request| request.is_partial || self.logins_of_servers.has_waiting());
+        self.turns.status.leader.tasks = self.open_leader_tasks();
         self.turns.status.requested = request.into_iter().flat_map(|request| request.roles).collect();
         self.exchange.send_turn_status(self.turns.status.clone());
         false
@@ -272,7 +289,7 @@ impl<'c> Run<'c, '_> {
                 self.abandon_role(role, TurnOutcome::Stopped("the run ended before this turn".to_owned()));
             }
         }
-        self.postpone_abandoned_resources()
+        self.postpone_leader_work() | self.postpone_abandoned_resources()
     }
 
     fn handle_scheduler_reply(&mut self, reply: TurnReply, catalog: &'c Catalog) {
@@ -308,6 +325,10 @@ impl<'c> Run<'c, '_> {
                     self.abandon_role(role, outcome.clone());
                 }
             }
+            TurnReply::Elect { task, pauses } => self.answer_election(task, pauses),
+            TurnReply::Lead(task) => self.lead(task),
+            TurnReply::Follow(task, result) => self.follow(task, &result),
+            TurnReply::Poll => {}
             TurnReply::Finish => {
                 self.check_installations();
                 self.turns.is_active = false;
@@ -491,7 +512,7 @@ impl<'c> Run<'c, '_> {
 
     /// Gives up on a role, so that it gets no further turn in this run. Reports `outcome` as the result of the role's
     /// turn.
-    fn abandon_role(&mut self, role: usize, outcome: TurnOutcome) {
+    pub(super) fn abandon_role(&mut self, role: usize, outcome: TurnOutcome) {
         let is_failure = matches!(outcome, TurnOutcome::Failed(_));
         self.turns.status.roles[role].progress = if is_failure {
             RoleProgress::Failed
@@ -573,7 +594,8 @@ impl<'c> Run<'c, '_> {
     }
 
     fn update_role_progress(&mut self, catalog: &Catalog) {
-        let unfinished = (0..catalog.entries.len()).filter(|index| !self.schedule.is_finished(*index));
+        let unfinished = (0..catalog.entries.len())
+            .filter(|index| !self.schedule.is_finished(*index) && !self.turns.leader.follows_update(*index));
         let unfinished: HashSet<&ResourceId> = unfinished.map(|index| &catalog.entries[index].id).collect();
         for (role, update) in self.turns.updates.iter().enumerate() {
             if self.turns.status.roles[role].progress != RoleProgress::Pending {
@@ -731,7 +753,7 @@ impl<'c> Run<'c, '_> {
         }
     }
 
-    fn sleep(&self, duration: Duration) {
+    pub(super) fn sleep(&self, duration: Duration) {
         let started = Instant::now();
         while started.elapsed() < duration && !self.options.control.is_stopped() && !self.system.is_simulated() {
             std::thread::sleep(duration.saturating_sub(started.elapsed()).min(STOP_CHECK_INTERVAL));

@@ -213,7 +213,7 @@ impl<'c> Run<'c, '_> {
         )))
     }
 
-    fn verify_and_record_value(&mut self, entry: &Entry, result: Result<SecretText, Unavailable>) -> Outcome {
+    pub(super) fn verify_and_record_value(&mut self, entry: &Entry, result: Result<SecretText, Unavailable>) -> Outcome {
         let bytes = match result {
             Ok(bytes) => bytes,
             Err(reason) => return unavailable_outcome(reason),

@@ -1,13 +1,16 @@
 //! Selects the next batch of a rolling update from the states of its hosts.
 
+use super::Outbox;
 use super::rules::{Limits, Rank, Room, depth, group_key, precedes};
 use super::turns::RollingUpdateOptions;
 use crate::collect::CollectTree as _;
-use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnStatus};
+use crate::model::run::exchange::CoordinatorMessage;
+use crate::model::run::turns::{Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainTarget, HostUpdates, RoleUpdate};
 use crate::model::short_role_name;
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// State of all rolling updates in a run. Hosts and groups are identified by their indices in `hosts` and `groups`.
 #[derive(Debug, Clone, Default)]
@@ -62,13 +65,17 @@ pub(super) struct UpdateGroup {
     key: String,
     depth: usize,
     limits: Limits,
-    predecessors: BTreeSet<usize>,
+    pub(super) predecessors: BTreeSet<usize>,
     /// Groups that share a host with this group, or whose hosts drain this group's hosts or are drained by them. Two
     /// neighbors are never updated in the same batch, unless one host requests both updates together.
     neighbors: BTreeSet<usize>,
     pub(super) started_batches: usize,
     pub(super) successful_batches: usize,
     pub(super) is_pause_due: bool,
+    /// The longest time in which a member may become healthy.
+    pub(super) timeout: Duration,
+    /// The reason why work on the leader has failed.
+    pub(super) leader_failure: Option<String>,
 }
 
 impl UpdateGroup {
@@ -161,6 +168,7 @@ impl UpdateState {
             let group = &mut self.groups[index];
             group.members.push(Member { host, role });
             group.limits.add(&update.rules.limits);
+            group.timeout = group.timeout.max(update.rules.timeout.0);
             roles.push(HostRole {
                 group: index,
                 target: DrainTarget {
@@ -280,6 +288,19 @@ impl UpdateState {
             .filter(|host| self.hosts[*host].is_present && self.requested_members(*host).next().is_some())
     }
 
+    pub(super) fn polling_hosts(&self) -> impl Iterator<Item = usize> {
+        (0..self.hosts.len()).filter(|host| self.hosts[*host].is_present && self.hosts[*host].status.is_polling)
+    }
+
+    pub(super) fn send(&self, host: usize, reply: TurnReply, outbox: &mut Outbox) {
+        let host = &self.hosts[host];
+        if host.is_present {
+            outbox
+                .messages
+                .push((host.name.clone(), CoordinatorMessage::Turn(reply)));
+        }
+    }
+
     pub(super) fn is_drained(&self, member: Member) -> bool {
         self.is_drained_by(member, &self.role(member).drainers)
     }
@@ -291,7 +312,7 @@ impl UpdateState {
             .any(|host| self.hosts[*host].status.drains.contains(target))
     }
 
-    fn is_pending(&self, member: Member) -> bool {
+    pub(super) fn is_pending(&self, member: Member) -> bool {
         let host = &self.hosts[member.host];
         host.is_present
             && (self.status(member).progress == RoleProgress::Pending || host.status.requested.contains(&member.role))
@@ -310,7 +331,7 @@ impl UpdateState {
         status.progress == RoleProgress::Failed || (self.role(member).had_turn && is_down)
     }
 
-    fn rank(&self, member: Member) -> Rank {
+    pub(super) fn rank(&self, member: Member) -> Rank {
         let status = self.status(member);
         let is_drained = self.is_drained_by(member, &self.role(member).exclusive_drainers);
         // A run checks all members before it selects a batch. A forecast takes the unchecked ones to be healthy.
@@ -371,7 +392,8 @@ impl UpdateState {
                 .flat_map(|group| self.groups[*group].predecessors.difference(&own));
             !earlier.any(|group| pending[*group])
         });
-        if !due.is_empty() {
+        // A host that polls may still finish the earlier update.
+        if !due.is_empty() || self.polling_hosts().next().is_some() {
             return due;
         }
         let earliest = |host: &usize| {
@@ -434,9 +456,18 @@ impl UpdateState {
             OrderException::PartialTurn,
         ]
         .into_iter()
+        // A host that polls may still ask for its turn, and so make an exception needless.
+        .filter(|relaxation| *relaxation == OrderException::None || !self.has_polling_member(&candidates))
         .map(|relaxation| self.fill_batch(&candidates, relaxation))
         .find(|batch| !batch.is_empty())
         .unwrap_or_default()
+    }
+
+    /// Returns whether a host polls that the order of the candidates depends on. A new host is none.
+    fn has_polling_member(&self, candidates: &[usize]) -> bool {
+        let is_partial = candidates.iter().any(|host| self.hosts[*host].status.is_partial);
+        let mut pollers = self.polling_hosts().map(|host| &self.hosts[host].status);
+        pollers.any(|status| is_partial || status.roles.iter().any(|role| !role.is_new))
     }
 
     fn fill_batch(&self, candidates: &[usize], relaxation: OrderException) -> Vec<usize> {
@@ -469,6 +500,7 @@ impl UpdateState {
             let failed = self.matching_host_names(group, |member| self.has_failed(member));
             (failed.len() > self.options.max_failures)
                 .then(|| format!("the update of {} failed on {}", group.name, fold_names(failed)))
+                .or_else(|| group.leader_failure.clone())
         };
         let gap = |group: &UpdateGroup| {
             let excluded = self.matching_host_names(group, |member| {
@@ -533,7 +565,7 @@ impl UpdateState {
         parts.collect::<Vec<_>>().join("; ")
     }
 
-    fn matching_host_names(&self, group: &UpdateGroup, is_included: impl Fn(Member) -> bool) -> Vec<&HostName> {
+    pub(super) fn matching_host_names(&self, group: &UpdateGroup, is_included: impl Fn(Member) -> bool) -> Vec<&HostName> {
         let members = group.members.iter().filter(|member| is_included(**member));
         members.map(|member| &self.hosts[member.host].name).collect()
     }

@@ -45,7 +45,7 @@ pub(crate) struct Outbox {
 enum Status {
     /// The host has not started, because the mirror servers that it downloads from are not ready.
     Held,
-    /// The host has not started, and starts only if a rolling update needs it.
+    /// The host has not started, and starts only if a rolling update or a client needs it.
     Standby,
     /// The host is ready to work, and waits for one of the `--parallel` slots.
     Queued,
@@ -78,6 +78,8 @@ pub(crate) struct Coordinator {
     queue: VecDeque<usize>,
     /// Hosts with the status `Held`, each with the mirror servers that it waits for.
     held: BTreeMap<usize, BTreeSet<usize>>,
+    /// Hosts on standby that no rolling update needs, and that start only if another host asks for them.
+    pub(super) only_on_request: BTreeSet<usize>,
     values: ValueRelay,
     turns: TurnScheduler,
     outbox: Outbox,
@@ -102,6 +104,7 @@ impl Coordinator {
             woken: VecDeque::new(),
             queue: (0..members.len()).collect(),
             held: BTreeMap::new(),
+            only_on_request: BTreeSet::new(),
             values: ValueRelay::default(),
             turns: TurnScheduler::default(),
             outbox: Outbox::default(),
@@ -168,21 +171,30 @@ impl Coordinator {
             HostMessage::Waiting { received } if is_working && received == member.delivered => {
                 self.set_status(host, Status::Waiting);
             }
-            HostMessage::Yield if is_working => {
+            // A host that polls also yields to end its wait. A message may have queued it in the meantime.
+            HostMessage::Yield => {
                 member.undelivered.push(CoordinatorMessage::Resume);
-                self.set_status(host, Status::Queued);
-                self.queue.push_back(host);
+                if matches!(member.status, Status::Working | Status::Waiting) {
+                    self.set_status(host, Status::Queued);
+                    self.queue.push_back(host);
+                }
+            }
+            HostMessage::Awaits(server) => {
+                let server = self.indices.get(&server).copied();
+                if let Some(server) = server.filter(|server| self.members[*server].status == Status::Standby) {
+                    self.set_status(server, Status::Queued);
+                    self.queue.push_back(server);
+                }
             }
             // None of these messages changes the host's status:
             // - `Waiting` with `received` below `delivered`: the host has yet to see a message that was sent to it, and
             //   that message will wake it.
-            // - `Waiting` or `Yield` from a host that is not `Working`: the host was stopped, and may end its run
+            // - `Waiting` from a host that is not `Working`: the host was stopped, and may end its run
             //   without a `--parallel` slot.
             // - `Detach`, `Suspended` and `TestConnection`: the host is rebooting or confirming its changes. It must
             //   still count as working, or it would lose its turn in the rolling update.
             // - `Trace` is only for the log.
             HostMessage::Waiting { .. }
-            | HostMessage::Yield
             | HostMessage::Detach
             | HostMessage::Suspended(_)
             | HostMessage::TestConnection
@@ -236,7 +248,7 @@ impl Coordinator {
 
     fn start_needed_standby_hosts(&mut self) {
         for host in self.standby_hosts() {
-            if self.turns.needs_host(&self.members[host].name) {
+            if !self.only_on_request.contains(&host) && self.turns.needs_host(&self.members[host].name) {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
             }

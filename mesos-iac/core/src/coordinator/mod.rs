@@ -9,6 +9,8 @@ mod dispatch;
 #[cfg(feature = "controller")]
 pub(crate) mod fake_push;
 mod in_process;
+mod leaders;
+mod logins;
 mod only;
 mod roster;
 pub(crate) mod rules;

@@ -159,6 +159,9 @@ impl<'c> Roster<'c> {
                 participant.withhold_secrets();
             }
         }
+        if mode == Mode::Apply {
+            roster.add_servers(compiled, selected);
+        }
         roster.derive_exports();
         #[cfg(feature = "controller")]
         if let Some(inquiry) = &settings.inquiry {
@@ -277,6 +280,10 @@ impl<'c> Roster<'c> {
         self.participants.iter().filter(|host| host.extras.is_supporting)
     }
 
+    pub(super) const fn plans_first(&self) -> bool {
+        self.phases.len() > 1
+    }
+
     /// Returns the coordinator of a run in which at most `parallel` hosts work at once.
     pub(crate) fn build_coordinator(&self, parallel: usize) -> Coordinator {
         let mut values = ValueRelay::default();
@@ -291,8 +298,11 @@ impl<'c> Roster<'c> {
         let mut coordinator = Coordinator::new(names, parallel).with_relay_and_scheduler(values, self.turns.clone());
         coordinator.listener.clone_from(&self.listener);
         for (host, Participant { extras, .. }) in self.participants.iter().enumerate() {
-            if extras.is_supporting_update() && extras.exports.is_empty() {
+            // A server is needed only if the secret of a client changes.
+            let is_optional = extras.exports.iter().all(|key| extras.logins.contains_key(key));
+            if extras.is_supporting && is_optional && (extras.turns.is_some() || !extras.logins.is_empty()) {
                 coordinator.put_on_standby(host);
+                coordinator.only_on_request.extend(extras.turns.is_none().then_some(host));
             }
         }
         coordinator

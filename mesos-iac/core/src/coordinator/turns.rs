@@ -2,16 +2,16 @@
 //! turn that this module grants to the host.
 //!
 //! The scheduler acts only while all hosts are waiting. No host changes its state at that point, so the scheduler's
-//! decisions do not depend on timing.
+//! decisions do not depend on timing. Only a host that has polled a `wait_for` step for a while counts as waiting too.
 
 use super::Outbox;
 use super::batches::{Member, UpdateHost, UpdateState};
+use super::leaders::Election;
 use crate::agent::Mode;
 use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Event, PlannedTurn, TurnOutcome, TurnResult, Wait, WaitReason};
-use crate::model::run::exchange::CoordinatorMessage;
-use crate::model::run::turns::{DenialReason, Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
+use crate::model::run::turns::{DenialReason, Health, Moment, RoleProgress, RoleStatus, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainTarget, HostUpdates};
 use crate::words::{HostName, fold_names};
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,6 +60,7 @@ pub(crate) struct TurnScheduler {
     requested_drains: BTreeMap<usize, BTreeSet<DrainTarget>>,
     /// Hosts that have not finished their plans. Empty unless the run is a plan.
     planning: BTreeSet<usize>,
+    election: Option<Election>,
 }
 
 impl TurnScheduler {
@@ -133,8 +134,8 @@ impl TurnScheduler {
     }
 
     /// Returns whether the rolling updates need this unselected host. A host that can drain other hosts, such as a load
-    /// balancer, is always needed. Any other host is needed only if some host in the run requests a turn or is
-    /// currently draining a host.
+    /// balancer, is always needed. Any other host is needed only if some host in the run requests a turn, has
+    /// work for a leader, or is currently draining a host.
     pub(super) fn needs_host(&self, host: &HostName) -> bool {
         let state = &self.state;
         state
@@ -143,12 +144,17 @@ impl TurnScheduler {
             .is_some_and(|host| !state.hosts[*host].drains.is_empty())
             || state.hosts_requesting_turns().next().is_some()
             || state.hosts.iter().any(|host| !host.status.drains.is_empty())
+            || state.open_leader_work().any(|work| work.moment != Moment::Observation)
     }
 
     /// Advances the updates until the scheduler has a message for a host. The coordinator calls this method when all
     /// remaining hosts are waiting. If the call produces no message, the coordinator reports a deadlock.
     pub(super) fn advance_until_message(&mut self, outbox: &mut Outbox) {
         while outbox.messages.is_empty() && self.planning.is_empty() {
+            if let Some(election) = self.election.take() {
+                self.election = election.advance(&mut self.state, outbox);
+                continue;
+            }
             self.step = match self.step {
                 Step::Conclude => self.conclude_batch(outbox),
                 Step::CheckHealth => self.check_health(outbox),
@@ -249,12 +255,22 @@ impl TurnScheduler {
             return Step::CheckHealth;
         }
         let candidates = self.state.batch_candidates();
+        let pollers: Vec<usize> = self.state.polling_hosts().collect();
+        let mut batch = self.state.next_batch(candidates.clone());
+        if batch.is_empty() && has_retried && pollers.is_empty() {
+            batch = self.state.next_batch(self.state.interrupted_peers(&candidates));
+        }
+
+        self.election = Election::find_due(&self.state, &batch, candidates.is_empty());
+        if self.election.is_some() {
+            return Step::CheckHealth;
+        }
+        if batch.is_empty() && !pollers.is_empty() {
+            pollers.into_iter().for_each(|host| self.send(host, TurnReply::Poll, outbox));
+            return Step::CheckHealth;
+        }
         if candidates.is_empty() {
             return self.finish(outbox);
-        }
-        let mut batch = self.state.next_batch(candidates.clone());
-        if batch.is_empty() && has_retried {
-            batch = self.state.next_batch(self.state.interrupted_peers(&candidates));
         }
         self.batch = batch
             .into_iter()
@@ -474,12 +490,7 @@ impl TurnScheduler {
     }
 
     fn send(&self, host: usize, reply: TurnReply, outbox: &mut Outbox) {
-        let host = &self.state.hosts[host];
-        if host.is_present {
-            outbox
-                .messages
-                .push((host.name.clone(), CoordinatorMessage::Turn(reply)));
-        }
+        self.state.send(host, reply, outbox);
     }
 }
 

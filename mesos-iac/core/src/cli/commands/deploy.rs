@@ -268,6 +268,8 @@ fn to_compiled_host(candidate: &DeploymentCatalog) -> CompiledHost {
         catalog: candidate.catalog.clone(),
         provenance: Provenance::default(),
         findings: Vec::new(),
+        environment: None,
+        servers: std::collections::BTreeMap::new(),
     }
 }
 

@@ -140,6 +140,9 @@ impl Client {
         for detail in details.take_while(|line| !line.contains(":  ")).take(10) {
             reason.extend(["; ", detail.trim()]);
         }
+        if reason.ends_with("in a read-only transaction") {
+            reason.push_str("; a standby gets this from its primary, so declare it in `cx.on_leader_before_update(…)`");
+        }
         Err(Error::message(format!("{}: {reason}", self.server)))
     }
 }

@@ -437,6 +437,11 @@ impl Command {
         &self.invocation
     }
 
+    /// Returns whether only a file on this host keeps the command from running again.
+    pub(crate) const fn has_only_local_guard(&self) -> bool {
+        self.creates.is_some() && self.unless.is_none() && self.only_if.is_none()
+    }
+
     /// Returns whether the command has an `unless` or `only_if` guard.
     pub(crate) const fn has_guard_command(&self) -> bool {
         self.unless.is_some() || self.only_if.is_some()

@@ -12,7 +12,7 @@ use crate::model::{
     ObservedCondition, Parts, Problem, Problems, Result, Role, Stage, StageDraft, Value, Wait, World, catch_panic,
     short_role_name,
 };
-use crate::words::{HostName, Location, ResourceId};
+use crate::words::{HostName, Location, ResourceId, Secret, SecretSource};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -318,6 +318,8 @@ pub struct Cx<'w> {
     pub(crate) drafts: Drafts,
     pub(crate) left_out: Vec<LeftOut>,
     pub(crate) updates: UpdateDrafts,
+    /// The secrets with which clients log in, each with the role of their server.
+    pub(crate) accepted_secrets: Vec<(SecretSource, &'static str)>,
     pub(crate) findings: Vec<Finding>,
     pub(crate) problems: Problems,
 }
@@ -423,6 +425,7 @@ impl<'w> Cx<'w> {
             drafts: Drafts::default(),
             left_out: Vec::new(),
             updates: UpdateDrafts::default(),
+            accepted_secrets: Vec::new(),
             findings: Vec::new(),
             problems: Problems::new(),
         }
@@ -755,6 +758,12 @@ impl<'w> Cx<'w> {
     #[track_caller]
     pub fn holds(&self, condition: impl Into<Condition>) -> Result<bool> {
         condition.into().holds(&self.host)
+    }
+
+    /// Declares that clients log in to the services of this role with a secret from its files. Other hosts then get a
+    /// new value of the secret only after these services have it. Accounts such as `postgres_user` need no such call.
+    pub fn accepts_secret<T>(&mut self, secret: &Secret<T>) {
+        self.accepted_secrets.push((secret.source().clone(), self.role));
     }
 
     /// Reports a lint finding that only the role can detect, such as incompatible versions. For a problem that can be

@@ -11,6 +11,7 @@ mod host_roles;
 mod host_view;
 pub(crate) mod ignore;
 pub(super) mod initial_options;
+mod leader_work;
 pub(super) mod member_data;
 mod peers;
 pub(crate) mod pool;

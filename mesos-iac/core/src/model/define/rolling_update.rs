@@ -1,10 +1,12 @@
 //! The builder API with which roles declare rolling updates.
 
 use super::member_data::invalid_in_pool;
+use crate::kinds::Members;
+use crate::model::run::turns::Moment;
 use crate::model::run::updates::{CompiledHostCheck, UpdateSettings};
 use crate::model::{
     Add, Cx, Entry, Error, HostView, Probe, Result, Role, RoleInstance, instance_of, observed_value_references,
-    placeholders_in_json, short_type_name,
+    placeholders_in_json, short_role_name, short_type_name,
 };
 use crate::words::{HumanDuration, Location, ResourceId, join_list};
 use serde::{Deserialize, Serialize};
@@ -64,6 +66,7 @@ pub struct RollingUpdate {
     effect: Option<String>,
     new_hosts_go_last: bool,
     exempt: Vec<ResourceId>,
+    members: Option<Members>,
     at: Location,
 }
 
@@ -86,6 +89,7 @@ impl RollingUpdate {
             effect: None,
             new_hosts_go_last: false,
             exempt: Vec::new(),
+            members: None,
             at: Location::caller(),
         }
     }
@@ -187,6 +191,13 @@ impl RollingUpdate {
     pub const fn new_hosts_last(mut self) -> Self {
         self.new_hosts_go_last = true;
         self
+    }
+
+    /// Lets members join and leave before the first turn. New hosts then start last, as with
+    /// [`new_hosts_last`](Self::new_hosts_last).
+    pub fn members(mut self, members: Members) -> Self {
+        self.members = Some(members);
+        self.new_hosts_last()
     }
 
     /// Lets a resource of the role change without a turn.
@@ -407,6 +418,8 @@ impl fmt::Debug for HostCheck {
 pub(crate) struct UpdateDrafts {
     pub(crate) roles: Vec<UpdateDraft>,
     pub(crate) drains: Vec<DrainDraft>,
+    /// Resources that one host applies for all, outside of the turns.
+    pub(crate) leader_work: Vec<ResourceId>,
 }
 
 #[derive(Debug)]
@@ -498,7 +511,12 @@ impl Cx<'_> {
     /// Asks the role for its rolling update, validates the update, and records it for this host.
     pub(super) fn declare_update(&mut self, instance: &RoleInstance) -> Result<()> {
         instance.call_catching_panics(|role| {
-            if let Some(update) = role.rolling_update(self)? {
+            if let Some(mut update) = role.rolling_update(self)? {
+                if let Some(members) = update.members.take() {
+                    let (role, at) = (instance.name(), update.at.clone());
+                    let list = members.build(short_role_name(role), &self.host)?;
+                    self.on_one_host(Ok(role), Moment::Membership, |cx| cx.add_one(list, at));
+                }
                 let draft = update.build(instance.name(), &self.host)?;
                 reject_observed_values(&draft.rules)?;
                 if let Some(need) = draft.rules.controller_need(None).filter(|_| self.host.host().is_pool()) {

@@ -1,7 +1,8 @@
-use super::reader::{Source, Trim, ValueReader};
+use super::reader::{LeaderQuery, Source, Trim, ValueReader};
 use super::steps::Step;
 use super::types::ValueType;
 use super::{Observed, ObservedType};
+use crate::model::run::turns::Moment;
 use crate::model::{
     Add as _, Declare as _, Dependencies, Dependency, Error, HostView, Invocation, Parts, Resource, Result, invoke,
 };
@@ -65,6 +66,17 @@ pub fn success_of<W: Into<String>>(command: impl Words<W>) -> Observation<bool> 
 /// hosts can wait for this observation with `.after(…)`.
 pub fn completed(name: impl Into<String>) -> Observation<()> {
     Observation::new(Ok(Source::Completion(Vec::new()))).named(name)
+}
+
+/// Observes whether this host does the work of a role. The compiler adds the checks of the role's rolling update.
+pub(crate) fn leadership_of(role: &str, moment: Moment) -> Observation<bool> {
+    let query = LeaderQuery {
+        role: role.to_owned(),
+        moment,
+        checks: Vec::new(),
+        units: Vec::new(),
+    };
+    Observation::new(Ok(Source::Leader(query)))
 }
 
 /// Observes a value that is already observed, to compute something else from it. The result of a secret is secret.
@@ -237,7 +249,7 @@ impl<T> Observation<T> {
             return Err(Error::message("invalid observation: its name is empty"));
         }
         let parse = match source {
-            Source::Existence(_) | Source::Success(_) => Some(ValueType::Bool),
+            Source::Existence(_) | Source::Success(_) | Source::Leader(_) => Some(ValueType::Bool),
             _ => options.parse,
         };
         let reader = ValueReader {

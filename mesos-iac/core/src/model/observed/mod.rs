@@ -24,7 +24,7 @@ pub use queries::{
 };
 pub use types::{JsonDocument, ObservedNumber, ObservedType};
 
-pub(crate) use builder::BuildsSource;
+pub(crate) use builder::{BuildsSource, leadership_of};
 pub(crate) use condition::Expression;
 pub(crate) use entries::{Branch, Branches, RemoteValue};
 pub(crate) use placeholder::{find_placeholders, placeholders_in_json, with_sample_values};

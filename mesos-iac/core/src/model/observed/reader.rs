@@ -4,10 +4,13 @@ use super::Observed;
 use super::queries::Query;
 use super::steps::Step;
 use super::types::ValueType;
+use crate::model::run::checks::{check_unit_is_active, run_health_check};
 use crate::model::run::exchange::MAX_VALUE_BYTES;
+use crate::model::run::turns::Moment;
+use crate::model::run::updates::CompiledHostCheck;
 use crate::model::{
     Check, Converge, Diff, Effect, Effects, Ended, Error, Invocation, Layer, Probe, ReadSystem, Resource, Result,
-    System, SystemError, Work,
+    System, SystemError, Work, short_role_name,
 };
 use crate::words::{AbsPath, HostName, SecretText, ValueRef};
 use mesos_iac_macros::Resource;
@@ -47,6 +50,33 @@ pub(super) enum Source {
     Value(Observed),
     /// The answer of a resource that only reads, such as an HTTP request.
     Resource(Box<dyn Resource>),
+    Leader(LeaderQuery),
+}
+
+/// The question whether this host does the work of a role for all its hosts. In a rolling update, the scheduler answers.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LeaderQuery {
+    /// Qualified name of the role.
+    pub(crate) role: String,
+    pub(crate) moment: Moment,
+    pub(crate) checks: Vec<CompiledHostCheck>,
+    /// The units of the role's services.
+    pub(crate) units: Vec<String>,
+}
+
+impl LeaderQuery {
+    fn read(&self, system: &dyn ReadSystem) -> Result<bool> {
+        let is_running = self.units.iter().all(|unit| check_unit_is_active(system, unit).is_ok());
+        match self.checks.iter().try_for_each(|check| run_health_check(system, check)) {
+            Err(error @ Error::System(SystemError::Unknowable { .. })) => Err(error),
+            _ if !is_running => Err(Error::System(SystemError::Unknowable {
+                system: format!("a host that does not run {}", short_role_name(&self.role)),
+                what: "whether it will lead".to_owned(),
+            })),
+            result => Ok(result.is_ok()),
+        }
+    }
 }
 
 /// The characters that the host trims from a value. Every variant except `Nothing` also removes a byte order mark.
@@ -68,6 +98,11 @@ impl Source {
             Self::Success(invocation) => format!("success of {}", invocation.command),
             Self::Query(query) => query.to_string(),
             Self::Completion(_) => String::new(),
+            Self::Leader(LeaderQuery { role, moment, .. }) => match (short_role_name(role), moment) {
+                (role, Moment::Membership) => format!("healthy member of {role}"),
+                (role, Moment::BeforeUpdate) => format!("leader of {role} before its update"),
+                (role, _) => format!("leader of {role} after its update"),
+            },
             Self::Value(other) => format!("value of {}", other.value),
             Self::Resource(resource) => format!("response of {}", resource.id().map(|id| id.key).unwrap_or_default()),
         }
@@ -108,6 +143,20 @@ impl ValueReader {
             .map(SecretText::new)
     }
 
+    pub(crate) const fn leader_query(&self) -> Option<&LeaderQuery> {
+        match &self.source {
+            Source::Leader(query) => Some(query),
+            _ => None,
+        }
+    }
+
+    pub(crate) const fn leader_query_mut(&mut self) -> Option<&mut LeaderQuery> {
+        match &mut self.source {
+            Source::Leader(query) => Some(query),
+            _ => None,
+        }
+    }
+
     pub(crate) fn value_ref(&self, host: &HostName) -> ValueRef {
         ValueRef {
             host: host.clone(),
@@ -130,6 +179,21 @@ impl ValueReader {
             required.extend(verifiable.map(|entry| entry.resource.clone()));
         }
         reader
+    }
+
+    /// Returns an entry whose value says that the resources are in their desired state.
+    #[cfg(any(feature = "controller", feature = "testing"))]
+    pub(crate) fn verifying(name: &str, resources: &[&crate::model::Entry]) -> Option<crate::model::Entry> {
+        let reader = Self {
+            name: name.to_owned(),
+            source: Source::Completion(Vec::new()),
+            secret: false,
+            trim: Trim::Nothing,
+            parse: None,
+            fallback: None,
+            steps: Vec::new(),
+        };
+        crate::model::Entry::unmanaged(Box::new(reader.with_dependencies_to_verify(resources))).ok()
     }
 
     pub(super) fn check_fallback(&self) -> Result<()> {
@@ -160,6 +224,7 @@ impl ValueReader {
             Source::File(path) => self.read_file(path, system)?,
             Source::Output(invocation) | Source::Success(invocation) => self.read_from_command(invocation, system)?,
             Source::Existence(path) => system.entry(&system.resolve(path)?)?.is_some().to_string().into(),
+            Source::Leader(query) => query.read(system)?.to_string().into(),
             Source::Query(query) => query.read(system, self.fallback.as_ref())?.into(),
             Source::Completion(required) => {
                 required
@@ -324,7 +389,7 @@ impl Converge for ValueReader {
             }
             Source::Query(query) => query.effects(),
             Source::Resource(resource) => resource.behavior().effects(),
-            Source::Completion(_) | Source::Value(_) => Effects::none(),
+            Source::Completion(_) | Source::Value(_) | Source::Leader(_) => Effects::none(),
         }
     }
 }

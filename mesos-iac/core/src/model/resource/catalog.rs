@@ -186,6 +186,19 @@ impl Entry {
             .is_ok_and(|json| Self::add_secrets_to_digest(digest, &json, system, key).as_deref() == Some(earlier))
     }
 
+    /// Returns the secrets of the resource, with each hash or encoding replaced by the secrets that it is made of.
+    pub(crate) fn stored_secrets(&self) -> BTreeSet<SecretSource> {
+        let (mut work, mut stored) = (Vec::from_iter(self.secrets().unwrap_or_default()), BTreeSet::new());
+        while let Some(source) = work.pop() {
+            match source {
+                SecretSource::PasswordHash(_, inner) | SecretSource::Exact(inner) => work.push(*inner),
+                SecretSource::Derived { sources, .. } => work.extend(sources),
+                source => drop(stored.insert(source)),
+            }
+        }
+        stored
+    }
+
     pub(crate) fn digest_has_secrets(digest: &str) -> bool {
         digest.contains(':')
     }

@@ -4,12 +4,12 @@
 use super::turns::{TurnReply, TurnStatus};
 use super::updates::HostUpdates;
 use crate::collect::CollectTree as _;
-use crate::words::{HostName, HumanDuration, ResourceId, SecretText};
+use crate::words::{HostName, HumanDuration, ResourceId, SecretSource, SecretText};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Size limit in bytes of an observed value.
 pub(crate) const MAX_VALUE_BYTES: usize = 1024 * 1024;
@@ -57,6 +57,12 @@ pub(crate) struct RunExtras {
     pub(crate) exports: BTreeSet<String>,
     /// The rolling updates and drains in which the host takes part.
     pub(crate) turns: Option<HostUpdates>,
+    /// The servers on other hosts that accept secrets of this host. Each sends a value once it has the secret.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) servers: Vec<(SecretSource, ValueId)>,
+    /// The keys of the values that this host sends as such a server, each with the resources that set the secret.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) logins: BTreeMap<String, BTreeSet<ResourceId>>,
     /// Resources that `--only` selects.
     pub(crate) only: Option<BTreeSet<ResourceId>>,
     /// True if the user did not select this host, and it takes part in the run only because selected hosts need it.
@@ -104,6 +110,8 @@ pub(crate) enum HostMessage {
         reading: Reading,
     },
     Turn(TurnStatus),
+    /// The host needs a value from this host, which may be on standby.
+    Awaits(HostName),
     /// The host is idle until it receives another message. `received` is the number of messages that it has received so
     /// far. If the coordinator has sent more, one is still in transit and will wake the host.
     Waiting {
@@ -277,6 +285,10 @@ impl Exchange {
         state.values.get(&(state.phase, id.clone())).cloned()
     }
 
+    pub(crate) fn request_values_of(&self, host: &HostName) {
+        self.send(HostMessage::Awaits(host.clone()));
+    }
+
     pub(crate) fn send_turn_status(&self, status: TurnStatus) {
         self.send(HostMessage::Turn(status));
     }
@@ -301,6 +313,24 @@ impl Exchange {
         let mut state = self.block_until(|state| state.received > seen)?;
         state.seen = state.received;
         state.deadlock.take().map(WaitError::Deadlock).map_or(Ok(()), Err)
+    }
+
+    /// Like [`Self::wait`], but takes up the work again after `limit`.
+    pub(crate) fn wait_at_most(&self, limit: Duration) {
+        let state = self.lock();
+        let (received, seen, started) = (state.received, state.seen, Instant::now());
+        drop(state);
+        if received == seen {
+            self.send(HostMessage::Waiting { received });
+        }
+
+        // The wait fails if the run is stopped, which the caller checks for itself.
+        let state = self.block_until(|state| state.received > seen || started.elapsed() >= limit);
+        if state.is_ok_and(|state| state.received == seen) {
+            self.yield_parallel_slot();
+        }
+        let mut state = self.lock();
+        state.seen = state.received;
     }
 
     /// Gives this host's `--parallel` slot to a queued host, and blocks until this host may continue. Called before

@@ -1,5 +1,6 @@
 //! The records that runs store, and the messages that coordinate hosts.
 
+pub(crate) mod checks;
 mod control;
 mod damage;
 pub(crate) mod exchange;

@@ -3,6 +3,7 @@
 //! list.
 
 use super::updates::DrainTarget;
+use crate::words::{HostName, ResourceId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -22,6 +23,76 @@ pub(crate) struct TurnStatus {
     pub(crate) drains: BTreeSet<DrainTarget>,
     /// Targets for which the last attempt to start or end the drain failed.
     pub(crate) failed_drains: BTreeSet<DrainTarget>,
+    /// Set if the host only repeats the checks of `wait_for` steps, so that turns of other hosts can start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_polling: bool,
+    #[serde(default, skip_serializing_if = "LeaderStatus::is_empty")]
+    pub(crate) leader: LeaderStatus,
+}
+
+/// The point of a rolling update at which one of its hosts does the work for all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Moment {
+    /// Before the update, a healthy member adds and removes members. The leader may be among those that leave.
+    Membership,
+    BeforeUpdate,
+    AfterUpdate,
+    /// After the update, all hosts read the values that may tell them whether they lead.
+    Observation,
+}
+
+impl Moment {
+    pub(crate) const fn is_before_update(self) -> bool {
+        matches!(self, Self::Membership | Self::BeforeUpdate)
+    }
+}
+
+/// The work of one role at one moment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LeaderTask {
+    pub(crate) role: usize,
+    pub(crate) moment: Moment,
+}
+
+/// The part of a host in the work on leaders.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct LeaderStatus {
+    /// The tasks that wait for the scheduler, each with its resources.
+    pub(crate) tasks: Vec<(LeaderTask, BTreeSet<ResourceId>)>,
+    /// The answer to the latest [`TurnReply::Elect`].
+    pub(crate) candidacy: Candidacy,
+    /// The resource that has failed after the latest [`TurnReply::Lead`].
+    pub(crate) failure: Option<ResourceId>,
+}
+
+impl LeaderStatus {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// The result of the checks that select the host for a [`LeaderTask`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Candidacy {
+    #[default]
+    No,
+    Yes,
+    /// The host is simulated, and cannot run the checks.
+    Unknown,
+}
+
+/// The result of a [`LeaderTask`], for the hosts that have not done it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum LeaderResult {
+    Done,
+    Failed(String),
+    /// The leader is outside of `--limit`.
+    Unselected(HostName),
+    /// The update has stopped or is paused.
+    Postponed(DenialReason),
 }
 
 /// The state of one role on one host.
@@ -82,6 +153,16 @@ pub(crate) enum TurnReply {
     /// Allows the host to start the requested turn. Holds the batch number of each requested role.
     Grant(Vec<usize>),
     Deny(DenialReason),
+    /// Asks the host for its [`Candidacy`]. If `pauses` is set, the host first waits a second.
+    Elect {
+        task: LeaderTask,
+        pauses: bool,
+    },
+    /// Asks the host to do the task. A host that no longer leads keeps the task in its status instead.
+    Lead(LeaderTask),
+    Follow(LeaderTask, LeaderResult),
+    /// Asks a host that polls to go on, because no turn can start before its steps end.
+    Poll,
     /// All rolling updates are over.
     Finish,
 }

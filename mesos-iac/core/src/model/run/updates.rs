@@ -1,6 +1,7 @@
 //! Compiled rolling updates. A host receives them separately from its catalog, so they do not affect the catalog's
 //! digest.
 
+use super::turns::Moment;
 use crate::model::{Entry, MaxUnavailable, Probe, RefreshAction};
 use crate::words::{HostName, HumanDuration, ResourceId};
 use serde::{Deserialize, Serialize};
@@ -80,6 +81,14 @@ pub(crate) struct UpdateSettings {
 }
 
 impl UpdateSettings {
+    /// Returns the checks that select the host for the work of a moment.
+    pub(crate) fn checks_for(&self, moment: Moment) -> &[CompiledHostCheck] {
+        match moment {
+            Moment::Membership => &self.health_checks,
+            _ => self.leader_check.as_slice(),
+        }
+    }
+
     /// Returns why only `apply` can grant the turns of the role. `drainer` is a host that drains the role, if any.
     pub(crate) fn controller_need(&self, drainer: Option<&HostName>) -> Option<ControllerNeed> {
         if self.limits.contains(&MaxUnavailable::OneWithQuorum) {

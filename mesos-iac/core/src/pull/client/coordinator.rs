@@ -37,7 +37,7 @@ impl SoloCoordinator {
     ) -> Option<CoordinatorMessage> {
         note_progress(Duration::ZERO);
         match message {
-            HostMessage::Value { .. } | HostMessage::Trace(_) => {}
+            HostMessage::Value { .. } | HostMessage::Awaits(_) | HostMessage::Trace(_) => {}
             HostMessage::Turn(status) => self.status = Some(status),
             // The saved progress may hold secrets. The run after the boot starts from the journal instead.
             HostMessage::Suspended(_) => self.wants_reboot = true,

@@ -11,7 +11,7 @@ use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::lint::chunks::{CHUNK_HOSTS, check_in_chunks};
 use crate::model::run::exchange::{Reading, ValueId};
 use crate::model::run::updates::{ControllerNeed, HostUpdates};
-use crate::model::{Arch, Diff, Entry};
+use crate::model::{Arch, Cluster, Diff, Entry};
 use crate::plan::has_lasting_effect;
 use crate::pull::format::{Digest, Mark, PublicKey, mark, mask_name, resource_mark};
 use crate::words::{HostName, SecretSource, SecretText};
@@ -40,6 +40,10 @@ pub(super) struct Draft {
     pub(super) imports: BTreeSet<ValueId>,
     /// Secrets by the position of the part that uses them.
     pub(super) secrets: Vec<(usize, Sources)>,
+    /// The groups of the servers to which it logs in.
+    pub(super) servers: Vec<usize>,
+    /// The secrets with which clients log in to it.
+    accepted: BTreeSet<SecretSource>,
     arch: Option<Arch>,
 }
 
@@ -106,6 +110,8 @@ impl<F: Frontend> Publisher<'_, F> {
                     controlled: Vec::new(),
                     imports: catalog.imported_values(),
                     secrets: Vec::new(),
+                    servers: Vec::new(),
+                    accepted: host.accepted_secrets().into_keys().collect_tree(),
                     arch,
                 };
                 if key.is_some() {
@@ -136,6 +142,8 @@ impl<F: Frontend> Publisher<'_, F> {
                 .map_err(|error| Refusal::new(format!("{}: {error}", draft.name), error.hint()))?;
         }
         topology.groups = groups.finish();
+        order_environments(&mut topology, cluster, &drafts);
+        order_servers(&mut topology, cluster, &mut drafts);
         let indices = drafts.iter().map(|draft| draft.name.clone()).zip(0..).collect_tree();
         let mut definition = Definition {
             compiler: survey.compiler,
@@ -153,6 +161,45 @@ impl<F: Frontend> Publisher<'_, F> {
             digester.finish(&mut definition, &self.host_login)
         })?;
         Ok(definition)
+    }
+}
+
+fn order_environments(topology: &mut Topology, cluster: &Cluster, drafts: &[Draft]) {
+    let mut members = BTreeMap::<&str, Vec<&HostName>>::new();
+    for (host, draft) in cluster.hosts_and_pools().iter().zip(drafts) {
+        if let Some(environment) = host.environment_name().filter(|_| draft.key.is_some()) {
+            members.entry(environment).or_default().push(&draft.name);
+        }
+    }
+
+    for (name, first) in &members {
+        let later = members.iter().filter(|(other, _)| cluster.environments_before(other).contains(name));
+        let later: Vec<&HostName> = later.flat_map(|(_, hosts)| hosts).copied().collect();
+        if !later.is_empty() {
+            topology.add_order(format!("environment {name}"), first, &later);
+        }
+    }
+}
+
+/// Lets the hosts that use a secret follow the servers that accept it.
+fn order_servers(topology: &mut Topology, cluster: &Cluster, drafts: &mut [Draft]) {
+    let mut servers = BTreeMap::<&SecretSource, Vec<usize>>::new();
+    for (index, draft) in drafts.iter().enumerate().filter(|(_, draft)| draft.key.is_some()) {
+        draft.accepted.iter().for_each(|secret| servers.entry(secret).or_default().push(index));
+    }
+    let mut clients = BTreeMap::<usize, BTreeSet<usize>>::new();
+    for (index, draft) in drafts.iter().enumerate() {
+        let used = draft.secrets.iter().flat_map(|(_, sources)| sources.iter());
+        let used = used.filter(|secret| !draft.accepted.contains(*secret));
+        for &server in used.filter_map(|secret| servers.get(secret)).flatten() {
+            clients.entry(server).or_default().extend(cluster.is_visible(index, server).then_some(index));
+        }
+    }
+
+    for (server, clients) in clients {
+        let names: Vec<&HostName> = clients.iter().map(|client| &drafts[*client].name).collect();
+        let group = topology.add_order("the server of a new secret".to_owned(), &[&drafts[server].name], &names);
+        clients.into_iter().for_each(|client| drafts[client].servers.push(group));
     }
 }
 

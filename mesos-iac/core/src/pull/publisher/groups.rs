@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The hosts of one rolling update, or one mirror server.
+/// The hosts of one rolling update or one environment, or one server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Group {
     /// Identity of the group in the manifest.
@@ -28,12 +28,18 @@ pub(super) struct Group {
 /// The groups of a host, by index.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Membership {
-    /// Groups of its rolling updates in their order, and then its group as a mirror server.
+    /// Groups of its rolling updates in their order, and then its groups as a server and as part of an environment.
     pub(super) groups: Vec<usize>,
     /// Groups in which a new bundle may take a turn. Drift can cause one even if the role has not changed.
     pub(super) turns: Vec<usize>,
     /// Servers from which it downloads.
     pub(super) mirrors: Vec<usize>,
+    /// Earlier environments, and servers to which it logs in. Their hosts go first if they can.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) follows: Vec<usize>,
+    /// Servers that must have the release first, because a secret changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) needs: Vec<usize>,
 }
 
 impl Membership {
@@ -58,11 +64,28 @@ pub(super) struct Topology {
 }
 
 impl Topology {
+    /// Lets the hosts in `later` follow those in `first`, and returns the group of these.
+    pub(super) fn add_order(&mut self, label: String, first: &[&HostName], later: &[&HostName]) -> usize {
+        let group = self.groups.len();
+        self.groups.push(Group {
+            role: label,
+            ..Group::default()
+        });
+
+        for &name in first {
+            self.memberships.entry(name.clone()).or_default().groups.push(group);
+        }
+        for &name in later {
+            self.memberships.entry(name.clone()).or_default().follows.push(group);
+        }
+        group
+    }
+
     pub(super) fn is_valid(&self) -> bool {
         let lists = self
             .memberships
             .values()
-            .flat_map(|own| [&own.groups, &own.turns, &own.mirrors]);
+            .flat_map(|own| [&own.groups, &own.turns, &own.mirrors, &own.follows, &own.needs]);
         let mut indices = lists.chain(self.groups.iter().map(|group| &group.after)).flatten();
         indices.all(|index| *index < self.groups.len())
     }

@@ -40,6 +40,11 @@ impl<F: Frontend> Publisher<'_, F> {
                 continue;
             };
             let old = last.records.get(&draft.name).filter(|old| old.id == id);
+            if old.is_some_and(|old| old.secrets != draft.secret_marks)
+                && let Some(own) = (manifest.outline.topology.as_mut()).and_then(|it| it.memberships.get_mut(&draft.name))
+            {
+                own.needs.clone_from(&draft.servers);
+            }
             let fingerprint = std::mem::take(&mut draft.fingerprint);
             let record = Record {
                 needs_apply: held.contains(&draft.name) && !unpushed_roles(&fingerprint, old).is_empty(),

@@ -153,13 +153,20 @@ impl<'r> Census<'r> {
         node.membership
             .predecessors(&self.rollout.groups)
             .find(|group| self.tallies[*group].lagging.len() > self.allowed_down)
+            .or_else(|| (node.membership.needs.iter().copied()).find(|group| !self.tallies[*group].lagging.is_empty()))
     }
 
     /// Returns the waiting hosts that need not let another waiting host go first.
     fn due_hosts(&self) -> Vec<usize> {
         let Rollout { nodes, groups, .. } = self.rollout;
         let is_finished = |group: usize| self.tallies[group].waiting == 0;
-        let (due, mut early): (Vec<usize>, Vec<usize>) = self.waiting.iter().copied().partition(|host| {
+        let mut waiting = self.waiting.clone();
+        waiting.retain(|host| nodes[*host].membership.follows.iter().copied().all(is_finished));
+        if waiting.is_empty() {
+            // Two hosts log in to each other.
+            waiting.clone_from(&self.waiting);
+        }
+        let (due, mut early): (Vec<usize>, Vec<usize>) = waiting.into_iter().partition(|host| {
             let node = &nodes[*host];
             let joins_later = |&group: &usize| {
                 groups[group].new_hosts_go_last
@@ -338,7 +345,7 @@ pub(super) fn assign_places(nodes: &mut [Node], groups: &[Group]) {
         .iter()
         .flat_map(|node| &node.membership.groups)
         .for_each(|group| members[*group] += 1);
-    let stage = |node: &Node| (node.membership.predecessors(groups).count(), !has_failed(node));
+    let stage = |node: &Node| (node.membership.predecessors(groups).count() + node.membership.follows.len(), !has_failed(node));
     let mut hosts: Vec<usize> = (0..nodes.len()).filter(|host| nodes[*host].place > 0).collect();
     hosts.sort_by_cached_key(|host| stage(&nodes[*host]));
     let (mut classes, mut order) = (BTreeSet::new(), Vec::new());

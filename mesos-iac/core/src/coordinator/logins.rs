@@ -1,0 +1,80 @@
+//! Connects the hosts that use a secret with the servers that accept it, so that a server gets a new value first.
+
+use super::{Participant, Roster};
+use crate::collect::CollectTree as _;
+use crate::compile::{Compiled, CompiledHost};
+use crate::model::run::exchange::{RunExtras, ValueId};
+use crate::model::{Entry, ValueReader};
+use crate::words::{ResourceId, SecretSource};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A host that accepts a secret, with the resources that put the secret in force.
+type Server<'c> = (&'c CompiledHost, BTreeSet<ResourceId>);
+
+impl Roster<'_> {
+    /// Lets the selected hosts ask their servers. A server outside of the selection becomes a supporting host.
+    pub(super) fn add_servers(&mut self, compiled: &Compiled, selected: &[&CompiledHost]) {
+        let mut servers = BTreeMap::<SecretSource, Vec<Server<'_>>>::new();
+        for host in &compiled.hosts {
+            for (secret, resources) in host.accepted_secrets() {
+                servers.entry(secret).or_default().push((host, resources));
+            }
+        }
+
+        let mut asked = BTreeMap::new();
+        for (client, participant) in selected.iter().zip(&mut self.participants).filter(|_| !servers.is_empty()) {
+            let secrets: BTreeSet<_> = client.catalog.resources().flat_map(Entry::stored_secrets).collect_tree();
+            for (secret, all) in secrets.iter().filter_map(|secret| servers.get_key_value(secret)) {
+                // A host with such an account of its own is a peer of the others.
+                if all.iter().any(|(server, _)| server.name() == client.name()) {
+                    continue;
+                }
+                for server in all.iter().filter(|(server, _)| can_reach(client, server)) {
+                    let id = ValueId {
+                        host: server.0.name().clone(),
+                        key: format!("login with {secret}"),
+                    };
+                    participant.extras.imports.insert(id.clone());
+                    participant.extras.servers.push((secret.clone(), id.clone()));
+                    asked.insert(id, (secret, server));
+                }
+            }
+        }
+        asked.into_iter().for_each(|(id, (secret, server))| self.add_server(id.key, secret, server));
+    }
+
+    fn add_server(&mut self, key: String, secret: &SecretSource, (host, resources): &Server<'_>) {
+        let position = self.participants.iter().position(|other| other.name() == host.name());
+        let position = position.unwrap_or_else(|| {
+            self.participants.push(Participant {
+                catalog: Cow::Owned(host.catalog.observations_only(&BTreeSet::new())),
+                extras: RunExtras {
+                    is_supporting: true,
+                    plans_first: self.plans_first(),
+                    ..RunExtras::default()
+                },
+            });
+            self.participants.len() - 1
+        });
+
+        let Participant { catalog, extras } = &mut self.participants[position];
+        if !extras.is_supporting {
+            extras.logins.insert(key, resources.clone());
+            return;
+        }
+        // The run must not need a secret that the clients lack, so it cannot check a resource that has another one.
+        let is_checkable = |entry: &&Entry| {
+            entry.stored_secrets().iter().eq([secret]) && !entry.depends_on_observed_values()
+        };
+        let entries = resources.iter().filter_map(|id| host.catalog.entry(id));
+        let verification = ValueReader::verifying(&key, &entries.filter(is_checkable).collect::<Vec<_>>());
+        catalog.to_mut().entries.extend(verification);
+        extras.logins.insert(key, BTreeSet::new());
+    }
+}
+
+fn can_reach(client: &CompiledHost, server: &CompiledHost) -> bool {
+    let environments = client.environment.as_ref().zip(server.environment.as_ref());
+    environments.is_none_or(|(one, other)| one == other)
+}
