@@ -649,7 +649,7 @@ fn may_restart_instead_of_start(entry: &Entry, upstream: &Upstream<'_>, added: &
             .any(|edge| added.contains(&edge.on) && installs(&edge.on))
 }
 
-fn planned_resource(id: &ResourceId, planned: Planned) -> PlannedResource {
+pub(super) fn planned_resource(id: &ResourceId, planned: Planned) -> PlannedResource {
     PlannedResource {
         id: id.clone(),
         planned,

@@ -10,7 +10,9 @@ mod differences;
 mod hosts;
 mod resources;
 mod secret_files;
+mod similar;
 mod updates;
 
 pub(crate) use definition::StoredDefinition;
 pub(crate) use hosts::{Comparison, compare};
+pub(crate) use similar::shorten_new_hosts;

@@ -11,12 +11,23 @@ use serde_json::{Map, Value};
 const GROUPS: [&str; 4] = ["attributes", "invocation", "options", "private"];
 
 /// Options that are off unless a call turns them on.
-pub(crate) const FLAGS: [&str; 5] = [
+pub(crate) const FLAGS: [&str; 16] = [
+    "additive",
     "create_home",
+    "follows_server",
+    "grant_option",
+    "is_secret",
+    "keeps_data",
+    "latest",
     "new_hosts_go_last",
+    "purge",
     "read_only",
     "refresh_only",
+    "revoke_option",
+    "revoke_others",
+    "secret",
     "system",
+    "unix_socket",
 ];
 
 /// Returns the value without such fields, and without the names of groups.
@@ -45,7 +56,7 @@ fn is_blank(name: &str, value: &Value) -> bool {
             Value::Bool(true) => name == "present",
             Value::Bool(false) => FLAGS.contains(&name),
             Value::Array(items) => items.is_empty(),
-            Value::Object(fields) => fields.is_empty(),
+            Value::Object(fields) => fields.is_empty() || name == "server" && fields.values().all(Value::is_null),
             _ => false,
         }
 }

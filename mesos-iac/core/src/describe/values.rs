@@ -87,6 +87,14 @@ impl Printer {
         if let Some(text) = value.as_str().map(escape).or_else(|| self.text_of(value)) {
             return self.write_text(path, &text);
         }
+        if let Some(words) = crate::kinds::without_launcher(value) {
+            return self.write(path, &words);
+        }
+        if self.is_built_in && value.get("nanos").is_some()
+            && let Ok(duration) = std::time::Duration::deserialize(value)
+        {
+            return self.lines.push(format!("{path} {duration:?}"));
+        }
         if let Some(entry) = as_plain_entry(value).filter(|_| self.is_built_in) {
             let lines = format_resource(&entry.id, value["resource"].clone()).concat();
             self.lines.push(format!("{path} {}", entry.id));

@@ -61,6 +61,9 @@ impl Properties {
 
     /// Adds a value. Each field of an object becomes a property of its own.
     pub(crate) fn insert(&mut self, name: &str, value: &Value) {
+        if let Some(words) = crate::kinds::without_launcher(value) {
+            return self.insert(name, &words);
+        }
         let shown = match (single_value(value), value) {
             (Some(shown), _) => shown,
             (None, Value::Object(fields)) => {

@@ -5,7 +5,7 @@ use crate::cli::own_files::{check_replaceable, read_json};
 use crate::cli::revision::RevisionProgram;
 use crate::cli::selection::{select_compiled_hosts, with_pools_as_hosts};
 use crate::cli::session::Session;
-use crate::compare::{Comparison, StoredDefinition, compare};
+use crate::compare::{Comparison, StoredDefinition, compare, shorten_new_hosts};
 use crate::converge::Event;
 use crate::fleet::FleetEvent;
 use crate::plan::Plan;
@@ -144,7 +144,7 @@ pub(in crate::cli) fn diff<'e>(
     });
     let ((new, session), old) = (new?, old?);
     let selected = select_compiled_hosts(&session, arguments.selection.limit.as_deref())?;
-    let comparison = compare(&old, &new, &session.compiled, &selected, &|path| {
+    let mut comparison = compare(&old, &new, &session.compiled, &selected, &|path| {
         program.as_ref()?.old_file(path)
     });
     let rejections = BTreeSet::from_iter(&arguments.fail_on)
@@ -155,6 +155,9 @@ pub(in crate::cli) fn diff<'e>(
         true => exit_code::CHANGED,
         false => exit_code::SUCCESS,
     };
+    if session.terminal.format != Format::Json && !session.terminal.verbose {
+        shorten_new_hosts(&mut comparison, &new, &session.compiled);
+    }
     match (print(&session, comparison, &base, arguments.language), rejection) {
         (_, Some(rejection)) => Err(rejection),
         (Err(error), None) if !error.is_broken_pipe() => Err(error),

@@ -13,6 +13,13 @@ const MAX_ERROR_LINES: usize = 10;
 /// Starts a [`script`]. Reading the first line on the host also works for templates, and needs no executable file.
 const LAUNCHER: &str = r#"f=$1; shift; IFS= read -r l <"$f"; case $l in '#!'*) set -f; exec ${l#??} "$f" "$@";; esac; exec sh -eu "$f" "$@""#;
 
+/// Returns serialized words without the shell code that starts a script, or `None` if they start no script.
+pub(crate) fn without_launcher(words: &serde_json::Value) -> Option<serde_json::Value> {
+    let (start, arguments) = words.as_array()?.split_at_checked(5)?;
+    let shown = std::iter::once("(script)".into()).chain(arguments.iter().cloned());
+    (start[2] == LAUNCHER).then(|| shown.collect())
+}
+
 /// A command with the guards that decide whether it runs; see [`command()`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Resource)]
 #[serde(deny_unknown_fields)]
