@@ -25,8 +25,8 @@ use crate::converge::{Event, TurnOutcome, WaitReason, secrets_of_account};
 use crate::coordinator::{Participant, Roster, RunSettings, Stages};
 use crate::fleet::verdict::Verdicts;
 use crate::fleet::{
-    Access, FleetEvent, FleetOptions, HostError, HostResult, HostTask, LargeTexts, Mirrors, QueuedTask, SandboxRun, SecretError,
-    Stop, Traffic, run_hosts_with_coordinator,
+    Access, FleetEvent, FleetOptions, HostError, HostResult, HostTask, LargeTexts, Mirrors, QueuedTask, SandboxRun,
+    SecretError, Stop, Traffic, run_hosts_with_coordinator,
 };
 use crate::model::{Catalog, Effect, Entry, UnfitSecret};
 use crate::plan::{Inspection, Plan, SavedPlan, lasting_text};

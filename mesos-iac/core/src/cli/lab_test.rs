@@ -12,6 +12,7 @@ use super::main_fn::run_built_in_command;
 use crate::lab::Lab;
 use crate::model::Cluster;
 use crate::report::Paint;
+use crate::words::HostName;
 use clap::Parser as _;
 use std::process::{ExitCode, Stdio};
 use std::sync::{Mutex, PoisonError};
@@ -19,22 +20,39 @@ use std::sync::{Mutex, PoisonError};
 /// Time limit of a command of `verify`.
 const VERIFY_SECONDS: &str = "300";
 
-/// Applies a cluster twice to a new lab, runs the commands on its first host, and removes the lab.
-pub(crate) fn test_in_lab(cluster: &Cluster, commands: &[&[String]]) -> Result<(), String> {
+/// One definition in the test of a role, with the commands that must succeed after it.
+pub(crate) struct LabStep<'t> {
+    pub(crate) cluster: Cluster,
+    pub(crate) commands: Vec<&'t [String]>,
+}
+
+/// Applies each step twice to a new lab, runs its commands on the hosts that have the role, and removes the lab.
+pub(crate) fn test_in_lab(steps: &[LabStep<'_>], role: &str) -> Result<(), String> {
     // The tests share the terminal and the build of the agent.
     static TURN: Mutex<()> = Mutex::new(());
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
 
+    let Some(LabStep { cluster, .. }) = steps.last() else {
+        return Ok(());
+    };
     let run = || -> Result<(), CliError> {
         let lab = Lab::of_cluster(&labs_directory(), cluster.name())?;
         lab.destroy()?;
         lab.check(&lab_members(cluster))?;
         lab.reserve(&lab_members(cluster))?;
 
-        let result = lab.with_own_proxy(|| {
-            apply_twice(cluster)?;
-            commands.iter().try_for_each(|command| verify(&lab, cluster, command))
-        });
+        let run_step = |step: &LabStep<'_>| {
+            apply_twice(&step.cluster)?;
+            for host in &step.cluster.compile()?.hosts {
+                if host.provenance.roles.iter().any(|origin| origin.role == role) {
+                    step.commands
+                        .iter()
+                        .try_for_each(|command| verify(&lab, host.name(), command))?;
+                }
+            }
+            Ok::<_, CliError>(())
+        };
+        let result = lab.with_own_proxy(|| steps.iter().try_for_each(run_step));
         lab.destroy()?;
         result?
     };
@@ -79,8 +97,8 @@ fn run_command(cluster: &Cluster, words: &[&str]) -> Result<ExitCode, CliError> 
     })
 }
 
-fn verify(lab: &Lab, cluster: &Cluster, words: &[String]) -> Result<(), CliError> {
-    let mut command = lab.command(cluster.hosts()[0].name())?;
+fn verify(lab: &Lab, host: &HostName, words: &[String]) -> Result<(), CliError> {
+    let mut command = lab.command(host)?;
     let output = command
         .args(["timeout", VERIFY_SECONDS])
         .args(words)
@@ -89,7 +107,9 @@ fn verify(lab: &Lab, cluster: &Cluster, words: &[String]) -> Result<(), CliError
 
     match output.status.success() {
         true => Ok(()),
-        false => Err(CliError::failed(format!("{words:?} has failed ({})", output.status))
-            .with_details(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()))),
+        false => Err(
+            CliError::failed(format!("{words:?} has failed ({}) on {host}", output.status))
+                .with_details(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat())),
+        ),
     }
 }

@@ -52,6 +52,6 @@ mod windows;
 
 pub use clap;
 #[cfg(feature = "testing")]
-pub(crate) use lab_test::test_in_lab;
+pub(crate) use lab_test::{LabStep, test_in_lab};
 pub use main_fn::{main, main_without_cluster};
 pub use registered::{CommandCx, CommandError, CommandOutput, ProgramCommand};

@@ -4,7 +4,8 @@ use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
 use crate::converge::{Control, Event, Summary};
 use crate::coordinator::{
-    HostContext, HostFailure, Progress, Roster, RunSettings, Stages, resolve_only_option, run_in_process, validate_only_option,
+    HostContext, HostFailure, Progress, Roster, RunSettings, Stages, resolve_only_option, run_in_process,
+    validate_only_option,
 };
 use crate::model::run::updates::HostUpdates;
 use crate::model::{Cluster, HostSelection, Problems};
@@ -72,14 +73,27 @@ impl FakeCluster {
     /// # Errors
     /// The cluster does not compile.
     pub fn redefine(&mut self, cluster: &Cluster) -> Result<&mut Self, Problems> {
-        self.compiled = cluster.compile()?.with_pools_as_hosts();
+        self.replace_definition(cluster, cluster.compile()?);
+        Ok(self)
+    }
+
+    pub(super) fn find_new_hosts(&self, cluster: &Cluster) -> Vec<HostName> {
+        let names = cluster.hosts_and_pools().iter().map(|host| host.name().clone());
+        names.filter(|name| !self.hosts.contains_key(name)).collect()
+    }
+
+    pub(super) fn replace_definition(&mut self, cluster: &Cluster, compiled: Compiled) {
+        self.compiled = compiled.with_pools_as_hosts();
         self.cluster = cluster.clone().with_pools_as_hosts();
         for host in &self.compiled.hosts {
-            self.hosts
-                .entry(host.name().clone())
-                .or_insert_with(|| create_host(&self.compiled, host));
+            let known = self.hosts.entry(host.name().clone());
+            let fake = known.or_insert_with(|| create_host(&self.compiled, host));
+            let mut secrets = host.catalog.secrets().unwrap_or_default();
+            secrets.retain(|secret| fake.system.reveal(secret).is_err());
+            fake.system = secrets
+                .into_iter()
+                .fold(std::mem::take(&mut fake.system), with_placeholder_secret);
         }
-        Ok(self)
     }
 
     /// Applies `change` to the `FakeSystem` of each matching host, for example to add files or to define the output of

@@ -113,16 +113,15 @@ impl<'t> IdempotenceTest<'t> {
             if self.prepare.is_none() {
                 remove_equal_hosts(&mut compiled, &digests);
             }
-            if apply_twice(FakeCluster::of(self.cluster, compiled, workers::processors()), prepare).is_ok() {
+            if apply_twice(FakeCluster::of(self.cluster, compiled, workers::processors()).prepare("*", prepare)).is_ok()
+            {
                 return Ok(());
             }
             // The report names all hosts, in the same order on every machine.
             compiled = compile_and_lint(self.cluster)?;
         }
-        apply_twice(
-            FakeCluster::of(self.cluster, compiled, std::num::NonZeroUsize::MIN),
-            prepare,
-        )
+        let mut fake = FakeCluster::of(self.cluster, compiled, std::num::NonZeroUsize::MIN);
+        apply_twice(fake.prepare("*", prepare)).map(drop)
     }
 }
 
@@ -222,8 +221,10 @@ fn remove_equal_hosts(compiled: &mut Compiled, digests: &[Option<String>]) {
     compiled.updates.retain(|name, _| !removed.contains(name));
 }
 
-pub(super) fn apply_twice(mut fake: FakeCluster, prepare: Preparation<'_>) -> Result<(), String> {
-    let mut offenders = fake.prepare("*", prepare).apply().failures();
+/// Returns the changes of the first run, if both runs succeed and the second changes nothing.
+pub(super) fn apply_twice(fake: &mut FakeCluster) -> Result<Vec<String>, String> {
+    let first = fake.apply();
+    let mut offenders = first.failures();
     for (host, event) in fake.apply().events() {
         let repeated = describe_change(event).map(|change| match event {
             Event::ResourceFinished { .. } => format!("{change} was changed again"),
@@ -234,7 +235,7 @@ pub(super) fn apply_twice(mut fake: FakeCluster, prepare: Preparation<'_>) -> Re
     }
 
     if offenders.is_empty() {
-        Ok(())
+        Ok(first.changes())
     } else {
         Err(offenders.join("\n"))
     }

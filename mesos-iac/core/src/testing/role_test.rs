@@ -1,6 +1,6 @@
 //! The test of one role, over operating systems and cases.
 
-use super::assertions::{compare_snapshot, or_fail, print_note};
+use super::assertions::{compare_snapshot, compile_and_lint, or_fail, print_note};
 use super::coverage::describe_gaps;
 use super::idempotence::{MIN_COMPARED_HOSTS, UNSTABLE_HINT, apply_twice, compare_builds};
 use super::{AssertionPlace, FakeCluster, TestedHosts};
@@ -11,7 +11,7 @@ use crate::model::{
     Arch, Cluster, ClusterBuilder, FakeFacts, Host, Os, Problem, Result, Role, RoleInstance, host, short_role_name,
 };
 use crate::system::FakeSystem;
-use crate::words::{HostName, HostPattern, Location, fold_names};
+use crate::words::{HostName, HostPattern, Location, fold_names, visible};
 use std::num::NonZeroUsize;
 
 /// The variable that selects the hosts which also run in a lab.
@@ -36,9 +36,21 @@ pub struct RoleTest<'t> {
     cases: Vec<Case<'t>>,
     changes: Vec<Change<'t, ClusterBuilder>>,
     preparations: Vec<Change<'t, FakeSystem>>,
-    /// The commands for a lab, each with the pattern of its hosts.
-    verifications: Vec<(HostPattern, Vec<String>)>,
+    /// Number of hosts that have the role.
+    hosts: u8,
+    /// The later definitions, each with its name.
+    steps: Vec<(String, Change<'t, ClusterBuilder>)>,
+    verifications: Vec<Verification>,
     denies_warnings: bool,
+}
+
+/// A command for a lab.
+struct Verification {
+    /// The cases and systems that run the command.
+    pattern: HostPattern,
+    command: Vec<String>,
+    /// Number of steps that come before it.
+    step: usize,
 }
 
 struct Case<'t> {
@@ -84,6 +96,8 @@ impl<'t> RoleTest<'t> {
             }],
             changes: Vec::new(),
             preparations: Vec::new(),
+            hosts: 1,
+            steps: Vec::new(),
             verifications: Vec::new(),
             denies_warnings: false,
         }
@@ -122,14 +136,33 @@ impl<'t> RoleTest<'t> {
         self
     }
 
+    /// Gives the role to several hosts: `test-1` at 192.0.2.1, `test-2` at 192.0.2.2, and so on. A case changes all of
+    /// them, and the snapshot shows the first.
+    ///
+    /// # Panics
+    /// Panics unless `count` is between 1 and 100.
+    #[track_caller]
+    pub const fn hosts(mut self, count: u8) -> Self {
+        assert!(matches!(count, 1..=100), "invalid number of hosts: expected 1-100");
+        self.hosts = count;
+        self
+    }
+
+    /// Adds a step: changes the cluster further, and applies it twice to the same hosts. The snapshot lists the changes
+    /// of the step in their order.
+    pub fn then(mut self, name: impl Into<String>, change: impl Fn(ClusterBuilder) -> ClusterBuilder + 't) -> Self {
+        self.steps.push((name.into(), Box::new(change)));
+        self
+    }
+
     /// Gives each fake host files, accounts or the results of commands. A lab ignores this.
     pub fn prepare(mut self, change: impl Fn(FakeSystem) -> FakeSystem + 't) -> Self {
         self.preparations.push(Box::new(change));
         self
     }
 
-    /// Adds a command that must succeed in a lab after the second run, on the hosts that match a pattern such as `*`
-    /// or `*-tls`. Fake hosts ignore it.
+    /// Adds a command that must succeed in a lab after the steps so far. It runs on each host with the role, in the
+    /// cases that match a pattern such as `*` or `*-tls`. Fake hosts ignore it.
     ///
     /// # Panics
     /// Panics if the pattern is invalid.
@@ -138,8 +171,11 @@ impl<'t> RoleTest<'t> {
         let command: Vec<String> = command.into_iter().map(Into::into).collect();
         assert!(!command.is_empty(), "missing command of `verify`");
 
-        self.verifications
-            .push((or_fail(hosts.parse(), "invalid pattern"), command));
+        self.verifications.push(Verification {
+            pattern: or_fail(hosts.parse(), "invalid pattern"),
+            command,
+            step: self.steps.len(),
+        });
         self
     }
 
@@ -157,8 +193,8 @@ impl<'t> RoleTest<'t> {
 
     /// Builds each case several times, runs the lints, applies it twice to a fake host, and compares one snapshot.
     ///
-    /// The cases that the variable `MESOS_IAC_TEST_LAB` selects, such as `*` or `debian-*`, are then applied twice to a
-    /// new lab host.
+    /// The cases that the variable `MESOS_IAC_TEST_LAB` selects, such as `*` or `debian-*`, are then applied twice to
+    /// new lab hosts.
     ///
     /// # Panics
     /// Panics if one of these steps fails.
@@ -185,14 +221,14 @@ impl<'t> RoleTest<'t> {
         let text = format_snapshot(role, &variants, &clusters)?;
         self.compare_builds(role, &variants, &clusters, &text)?;
 
-        let prepare = |system| self.preparations.iter().fold(system, |system, change| change(system));
+        let mut text = text + &describe_gaps(role, &clusters);
         for (variant, (cluster, compiled)) in variants.iter().zip(&clusters) {
             let fake = FakeCluster::of(cluster, compiled.clone(), NonZeroUsize::MIN);
-            let hint = "if the host needs files, accounts or results of commands, add `.prepare(|system| system.with_user(…))`";
-            apply_twice(fake, &prepare).map_err(|causes| variant.blame(format!("{causes}\n{hint}")))?;
+            text += &self
+                .apply_in_memory(variant, fake)
+                .map_err(|causes| variant.blame(causes))?;
         }
 
-        let text = text + &describe_gaps(role, &clusters);
         compare_snapshot(&self.name, &text, &self.place);
         self.run_in_lab(&variants)?;
         Ok(TestedHosts {
@@ -204,6 +240,36 @@ impl<'t> RoleTest<'t> {
             clusters,
             snapshot: Some(text),
         })
+    }
+
+    /// Applies a case and its steps. Returns the part of the snapshot that describes the steps.
+    fn apply_in_memory(&self, variant: &Variant<'_>, mut fake: FakeCluster) -> Result<String, String> {
+        let hint =
+            "if the host needs files, accounts or results of commands, add `.prepare(|system| system.with_user(…))`";
+        let prepare = |system| self.preparations.iter().fold(system, |system, change| change(system));
+        apply_twice(fake.prepare("*", prepare)).map_err(|causes| format!("{causes}\n{hint}"))?;
+
+        let mut text = String::new();
+        for (step, (name, _)) in self.steps.iter().enumerate() {
+            let mut apply = || {
+                let cluster = self
+                    .build(variant, NAME, &Arch::x86_64(), step + 1)
+                    .map_err(|error| error.to_string())?;
+                let new_hosts = fake.find_new_hosts(&cluster);
+                fake.replace_definition(&cluster, compile_and_lint(&cluster)?);
+                for host in new_hosts {
+                    fake.prepare(host.as_str(), prepare);
+                }
+                apply_twice(&mut fake)
+            };
+
+            let changes = apply().map_err(|causes| format!("in the step {name:?}:\n{causes}"))?;
+            text.extend(["\nthen ", &visible(name), " on ", variant.name.as_str(), "\n"]);
+            changes
+                .iter()
+                .for_each(|change| text.extend(["    ", &visible(change), "\n"]));
+        }
+        Ok(text)
     }
 
     fn variants(&self) -> Result<Vec<Variant<'_>>, String> {
@@ -233,9 +299,9 @@ impl<'t> RoleTest<'t> {
         match self
             .verifications
             .iter()
-            .find(|(pattern, _)| !names.iter().any(|name| pattern.matches(name)))
+            .find(|one| !names.iter().any(|name| one.pattern.matches(name)))
         {
-            Some((pattern, _)) => Err(format!(
+            Some(Verification { pattern, .. }) => Err(format!(
                 "`{pattern}` of `verify` matches no host: choose from {}",
                 fold_names(names)
             )),
@@ -243,25 +309,39 @@ impl<'t> RoleTest<'t> {
         }
     }
 
-    fn build(&self, variant: &Variant<'_>, cluster: &str, arch: Arch) -> Result<Cluster> {
-        let declared = host(NAME).addr("192.0.2.1").os(variant.os.clone()).arch(arch);
-        let mut cluster = Cluster::new(cluster).hosts(declared).hosts_matching(NAME, |host| {
-            let (mut host, role) = ((variant.case.change)(host), (self.role)());
-            if host.roles.iter().all(|own| own.name() != role.name()) {
-                host.roles.insert(0, role);
-            }
-            host
-        });
+    /// Builds the cluster of a case after a number of steps.
+    fn build(&self, variant: &Variant<'_>, cluster: &str, arch: &Arch, steps: usize) -> Result<Cluster> {
+        let mut cluster = Cluster::new(cluster);
+        for number in 1..=self.hosts {
+            let name = if self.hosts == 1 {
+                NAME.to_owned()
+            } else {
+                format!("{NAME}-{number}")
+            };
+            let declared = host(&name)
+                .addr(format!("192.0.2.{number}"))
+                .os(variant.os.clone())
+                .arch(arch.clone());
+            cluster = cluster.hosts(declared).hosts_matching(name.as_str(), |host| {
+                let (mut host, role) = ((variant.case.change)(host), (self.role)());
+                if host.roles.iter().all(|own| own.name() != role.name()) {
+                    host.roles.insert(0, role);
+                }
+                host
+            });
+        }
 
         cluster.facts.fakes = FakeFacts::Always;
+        let later = self.steps[..steps].iter().map(|(_, change)| change);
         self.changes
             .iter()
+            .chain(later)
             .fold(cluster, |cluster, change| change(cluster))
             .build()
     }
 
     fn compile(&self, variant: &Variant<'_>) -> Result<(Cluster, Compiled)> {
-        let cluster = self.build(variant, NAME, Arch::x86_64())?;
+        let cluster = self.build(variant, NAME, &Arch::x86_64(), 0)?;
         let compiled = cluster.compile()?;
         Ok((cluster, compiled))
     }
@@ -397,13 +477,16 @@ impl<'t> RoleTest<'t> {
         );
         let arch = Arch(rustix::system::uname().machine().to_string_lossy().into_owned());
 
-        let commands = self
-            .verifications
-            .iter()
-            .filter(|(pattern, _)| pattern.matches(&variant.name));
-        let commands: Vec<_> = commands.map(|(_, command)| command.as_slice()).collect();
-        let cluster = self.build(variant, &name, arch).map_err(|error| error.to_string())?;
-        crate::cli::test_in_lab(&cluster, &commands)
+        let describe = |step: usize| {
+            let commands = self.verifications.iter();
+            let commands = commands.filter(|one| one.step == step && one.pattern.matches(&variant.name));
+            Ok(crate::cli::LabStep {
+                cluster: self.build(variant, &name, &arch, step)?,
+                commands: commands.map(|one| one.command.as_slice()).collect(),
+            })
+        };
+        let steps: Result<Vec<_>> = (0..=self.steps.len()).map(describe).collect();
+        crate::cli::test_in_lab(&steps.map_err(|error| error.to_string())?, (self.role)().name())
     }
 
     #[cfg(not(feature = "controller"))]

@@ -133,7 +133,9 @@ pub(super) fn effective_value(values: &[ScopedValue]) -> Option<String> {
     for part in parts {
         match (&mut whole, part) {
             (Value::Object(map), Value::Object(entries)) => map.extend(entries),
-            (Value::Array(list), Value::Array(items)) if !items.iter().all(|it| list.contains(it)) => list.extend(items),
+            (Value::Array(list), Value::Array(items)) if !items.iter().all(|it| list.contains(it)) => {
+                list.extend(items)
+            }
             _ => {}
         }
     }
@@ -154,7 +156,11 @@ pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSp
     let mut names = BTreeSet::new();
     let mut add = |scope, text: String, origin, is_entry: bool, reads| {
         let entry = is_entry.then(|| serde_json::from_str::<serde_json::Map<String, Value>>(&text).ok());
-        let is_replaced = entry.into_iter().flatten().flatten().any(|(name, _)| !names.insert(name));
+        let is_replaced = entry
+            .into_iter()
+            .flatten()
+            .flatten()
+            .any(|(name, _)| !names.insert(name));
         let state = match (is_settled || is_replaced, is_entry) {
             (true, _) => "overridden",
             (false, true) => "added",
@@ -199,7 +205,13 @@ pub(super) fn values_by_scope(cluster: &Cluster, host: usize, spec: &AttributeSp
     }
     for one in HostView::new(cluster, host).role_defaults_of(&spec.name) {
         let origin = format!("role {} at {}", short_role_name(one.role), one.at);
-        add(Scope::Default, one.value.to_string(), origin, one.value.is_entry(), Vec::new());
+        add(
+            Scope::Default,
+            one.value.to_string(),
+            origin,
+            one.value.is_entry(),
+            Vec::new(),
+        );
     }
     if let Some(computer) = &spec.computed {
         let (value, reads) = match catch_panic(|| computer.0(&HostView::new(cluster, host))) {
