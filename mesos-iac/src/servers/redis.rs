@@ -70,9 +70,7 @@ impl Endpoint for ServedRedis {}
 impl Redis {
     /// Creates the role for a server with this password.
     pub const fn new(password: Secret) -> Self {
-        Self {
-            password,
-        }
+        Self { password }
     }
 
     /// Returns the endpoint that a role exposes to get access to the server.

@@ -45,9 +45,16 @@ fn describe_difference(host: &CompiledHost, model: &CompiledHost, stored: &Store
         let indices = &stored.hosts.get(host.name())?.resources;
         Some(indices.iter().map(|index| &stored.declarations[*index]))
     };
-    let identities = [host, model].map(|it| [Some(it.name().to_string()), it.catalog.declared.address.map(|ip| ip.to_string())]);
+    let identities = [host, model].map(|it| {
+        [
+            Some(it.name().to_string()),
+            it.catalog.declared.address.map(|ip| ip.to_string()),
+        ]
+    });
     let mask = |text: &str| {
-        let pairs = identities.iter().flat_map(|own| own.iter().zip(["«name»", "«address»"]));
+        let pairs = identities
+            .iter()
+            .flat_map(|own| own.iter().zip(["«name»", "«address»"]));
         pairs.fold(text.to_owned(), |text, (word, mask)| match word {
             Some(word) => replace_word(&text, word, mask),
             None => text,
@@ -65,7 +72,10 @@ fn describe_difference(host: &CompiledHost, model: &CompiledHost, stored: &Store
     }
 
     let mut summary = Diff::new();
-    let likeness = format!("like {}, except for its name, its address and the differences shown", model.name());
+    let likeness = format!(
+        "like {}, except for its name, its address and the differences shown",
+        model.name()
+    );
     summary.push("host", Shown::Absent, likeness);
     for id in of_model.keys() {
         summary.push(&id.to_string(), format!("on {}", model.name()), "not declared");

@@ -2,9 +2,9 @@
 
 use super::drains::is_drain_in_place;
 use super::health::RoleInspector;
-use crate::model::run::checks::run_checks;
 use super::takeovers::find_takeovers;
 use crate::collect::CollectTree as _;
+use crate::model::run::checks::run_checks;
 use crate::model::run::turns::{Health, TurnStatus};
 use crate::model::run::updates::{CompiledHostCheck, DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{Catalog, ChangeCause, Error, Ledger, ReadSystem, SystemError, short_role_name};

@@ -64,8 +64,14 @@ fn find_dependents<'c>(catalog: &'c Catalog, first: &'c Entry) -> Vec<(usize, &'
 
 /// Returns the resources that have a condition on a value.
 fn find_guarded<'c>(catalog: &'c Catalog, reader: &Entry) -> Vec<(usize, &'c Entry)> {
-    let uses_value = |entry: &&Entry| entry.id.is_observed_condition() && entry.after.iter().any(|it| it.on == reader.id);
-    let conditions: HashSet<_> = catalog.entries.iter().filter(uses_value).map(|entry| &entry.id).collect();
+    let uses_value =
+        |entry: &&Entry| entry.id.is_observed_condition() && entry.after.iter().any(|it| it.on == reader.id);
+    let conditions: HashSet<_> = catalog
+        .entries
+        .iter()
+        .filter(uses_value)
+        .map(|entry| &entry.id)
+        .collect();
     let is_guarded = |(_, entry): &(usize, &Entry)| entry.after.iter().any(|edge| conditions.contains(&edge.on));
     catalog.entries.iter().enumerate().filter(is_guarded).collect()
 }
@@ -85,7 +91,10 @@ impl<'c> Run<'c, '_> {
             };
             let (role, moment) = match reader.leader_query() {
                 Some(query) => (updates.iter().position(|it| it.role == query.role), query.moment),
-                None => (updates.iter().position(|it| self.may_tell_leader(entry, it)), Moment::Observation),
+                None => (
+                    updates.iter().position(|it| self.may_tell_leader(entry, it)),
+                    Moment::Observation,
+                ),
             };
             let Some(role) = role else { continue };
 
@@ -122,10 +131,16 @@ impl<'c> Run<'c, '_> {
             let is_rolling = |other: &Entry| self.turns.updates.iter().any(|update| is_service_of(update, other));
             is_rolling(entry)
                 || entry.is_reboot()
-                || catalog.entries.iter().any(|other| is_watched(other) && is_rolling(other))
+                || catalog
+                    .entries
+                    .iter()
+                    .any(|other| is_watched(other) && is_rolling(other))
                 || entry.id.is_observed_value() && self.exchange.extras().exports.contains(&entry.id.key)
         };
-        !is_needed(reader) && !find_dependents(catalog, reader).iter().any(|(_, entry)| is_needed(entry))
+        !is_needed(reader)
+            && !find_dependents(catalog, reader)
+                .iter()
+                .any(|(_, entry)| is_needed(entry))
     }
 
     /// Returns whether an entry that has become ready must not be processed now.
@@ -196,7 +211,10 @@ impl<'c> Run<'c, '_> {
         let own: HashSet<usize> = own.map(|(index, _)| index).collect();
         let is_ignored = |index: usize| {
             let writes = || catalog.entries[index].resource.behavior().effects().writes;
-            !own.contains(&index) && !writes().iter().any(|it| matches!(it, Effect::Path(_) | Effect::FilePart(..)))
+            !own.contains(&index)
+                && !writes()
+                    .iter()
+                    .any(|it| matches!(it, Effect::Path(_) | Effect::FilePart(..)))
         };
 
         for (index, _) in &question.work {
@@ -206,7 +224,9 @@ impl<'c> Run<'c, '_> {
 
     /// Records the result of the work, once the host has nothing else to do. Returns whether it had some.
     pub(super) fn finish_leading(&mut self) -> bool {
-        let Some(work) = self.turns.leader.leading.take() else { return false };
+        let Some(work) = self.turns.leader.leading.take() else {
+            return false;
+        };
         for &(index, entry) in &work {
             if !self.schedule.is_finished(index) {
                 // By the time that it could run, another host may lead.

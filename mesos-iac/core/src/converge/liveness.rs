@@ -3,9 +3,9 @@
 
 use super::event::{Event, OrphanOutcome, Outcome, RefreshOutcome};
 use super::executor::Run;
-use crate::model::run::checks::require_no_change;
 use super::services::run_together;
 use crate::kinds::{Directory, Edit, File, Service, Symlink};
+use crate::model::run::checks::require_no_change;
 use crate::model::run::relations::is_served;
 use crate::model::{Entry, Error, Kind as _, RefreshAction, Result, Shown};
 use crate::words::ResourceId;

@@ -327,9 +327,7 @@ impl Run<'_, '_> {
     /// Takes the orphans that a failed service watches, if the run prunes and only services have failed. Such an orphan
     /// would otherwise prevent its own removal.
     fn take_causes_of_failure(&self, catalog: &Catalog, orphans: &mut Vec<Orphan>) -> Vec<Orphan> {
-        let may_prune = self.options.prune
-            && self.store.ledger().damage.is_none()
-            && self.turns.postponed.is_empty();
+        let may_prune = self.options.prune && self.store.ledger().damage.is_none() && self.turns.postponed.is_empty();
         if !may_prune || self.failed.is_empty() || self.failed.values().any(|id| id.kind.as_str() != "core.service") {
             return Vec::new();
         }

@@ -44,9 +44,9 @@ impl<'c> Run<'c, '_> {
 
         let secrets = entry.stored_secrets();
         let mut servers = exchange.extras().servers.iter();
-        let Some((_, id)) = servers
-            .find(|(secret, id)| secrets.contains(secret) && !matches!(exchange.value(id), Some(Reading::Value(_) | Reading::Unknown)))
-        else {
+        let Some((_, id)) = servers.find(|(secret, id)| {
+            secrets.contains(secret) && !matches!(exchange.value(id), Some(Reading::Value(_) | Reading::Unknown))
+        }) else {
             return false;
         };
         exchange.request_values_of(&id.host);
@@ -76,16 +76,32 @@ impl<'c> Run<'c, '_> {
     }
 
     fn keep_old_secret(&mut self, index: usize, entry: &'c Entry, id: &ValueId, reason: &str) {
-        let message = format!("it keeps its old secret, because {} may not accept the {}: {reason}", id.host, id.key);
+        let message = format!(
+            "it keeps its old secret, because {} may not accept the {}: {reason}",
+            id.host, id.key
+        );
         self.finish_resource(index, entry, Outcome::Failed(message), Duration::ZERO);
     }
 
     /// Tells the clients of each secret whose resources have finished whether the secret is in force.
     pub(super) fn announce_logins(&mut self) {
         let (exchange, catalog) = (self.exchange, self.values.catalog);
-        for (key, ids) in exchange.extras().logins.iter().filter(|_| !exchange.extras().is_supporting) {
-            let entries = || catalog.entries.iter().enumerate().filter(|(_, entry)| ids.contains(&entry.id));
-            if self.logins_of_servers.announced.contains(key) || !entries().all(|(index, _)| self.schedule.is_finished(index)) {
+        for (key, ids) in exchange
+            .extras()
+            .logins
+            .iter()
+            .filter(|_| !exchange.extras().is_supporting)
+        {
+            let entries = || {
+                catalog
+                    .entries
+                    .iter()
+                    .enumerate()
+                    .filter(|(_, entry)| ids.contains(&entry.id))
+            };
+            if self.logins_of_servers.announced.contains(key)
+                || !entries().all(|(index, _)| self.schedule.is_finished(index))
+            {
                 continue;
             }
 
@@ -108,6 +124,9 @@ impl<'c> Run<'c, '_> {
 
         let is_omitted = !self.part.contains(&entry.id) && require_no_change(entry, self.system).is_err();
         let is_pending = is_omitted || self.store.ledger().owed.contains_key(&entry.id);
-        self.failed.get(&entry.id).copied().or_else(|| is_pending.then_some(&entry.id))
+        self.failed
+            .get(&entry.id)
+            .copied()
+            .or_else(|| is_pending.then_some(&entry.id))
     }
 }

@@ -272,7 +272,9 @@ impl<'c> Run<'c, '_> {
         {
             return true;
         }
-        self.turns.status.is_partial = request.as_ref().is_some_and(|request| request.is_partial || self.logins_of_servers.has_waiting());
+        self.turns.status.is_partial = request
+            .as_ref()
+            .is_some_and(|request| request.is_partial || self.logins_of_servers.has_waiting());
         self.turns.status.leader.tasks = self.open_leader_tasks();
         self.turns.status.requested = request.into_iter().flat_map(|request| request.roles).collect();
         self.exchange.send_turn_status(self.turns.status.clone());

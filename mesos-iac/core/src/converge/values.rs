@@ -213,7 +213,11 @@ impl<'c> Run<'c, '_> {
         )))
     }
 
-    pub(super) fn verify_and_record_value(&mut self, entry: &Entry, result: Result<SecretText, Unavailable>) -> Outcome {
+    pub(super) fn verify_and_record_value(
+        &mut self,
+        entry: &Entry,
+        result: Result<SecretText, Unavailable>,
+    ) -> Outcome {
         let bytes = match result {
             Ok(bytes) => bytes,
             Err(reason) => return unavailable_outcome(reason),

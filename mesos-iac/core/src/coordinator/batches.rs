@@ -565,7 +565,11 @@ impl UpdateState {
         parts.collect::<Vec<_>>().join("; ")
     }
 
-    pub(super) fn matching_host_names(&self, group: &UpdateGroup, is_included: impl Fn(Member) -> bool) -> Vec<&HostName> {
+    pub(super) fn matching_host_names(
+        &self,
+        group: &UpdateGroup,
+        is_included: impl Fn(Member) -> bool,
+    ) -> Vec<&HostName> {
         let members = group.members.iter().filter(|member| is_included(**member));
         members.map(|member| &self.hosts[member.host].name).collect()
     }

@@ -59,8 +59,7 @@ impl UpdateState {
         let has_leader = any_member(&|member| self.status(member).is_leader);
         let mut next = batch.iter().flat_map(|host| self.requested_members(*host));
         let needs_work = |member| {
-            self.role(member).group == work.group
-                && (has_leader || is_installed && self.rank(member) > Rank::Unhealthy)
+            self.role(member).group == work.group && (has_leader || is_installed && self.rank(member) > Rank::Unhealthy)
         };
         is_over || is_idle || next.any(needs_work)
     }
@@ -76,7 +75,10 @@ impl Election {
 
         let work = open.into_iter().min_by_key(|work| {
             let group = &state.groups[work.group];
-            (group.predecessors.len(), !work.moment.is_before_update() && state.has_pending_member(group))
+            (
+                group.predecessors.len(),
+                !work.moment.is_before_update() && state.has_pending_member(group),
+            )
         })?;
         Some(Self {
             work,
@@ -167,7 +169,12 @@ impl Election {
             group.members.iter().copied().filter(has_answer).collect::<Vec<_>>()
         };
         let any_of = |members: Vec<Member>| {
-            let preference = |member: &Member| (self.resources_of(state, *member).is_none(), state.status(*member).is_new);
+            let preference = |member: &Member| {
+                (
+                    self.resources_of(state, *member).is_none(),
+                    state.status(*member).is_new,
+                )
+            };
             members.into_iter().min_by_key(preference)
         };
 
@@ -215,7 +222,9 @@ impl Election {
     fn find_result(&self, state: &UpdateState, leader: Member) -> Option<LeaderResult> {
         let host = &state.hosts[leader.host];
         Some(match &host.status.leader.failure {
-            _ if !host.is_present => LeaderResult::Failed(format!("the run on the leader {} has ended early", host.name)),
+            _ if !host.is_present => {
+                LeaderResult::Failed(format!("the run on the leader {} has ended early", host.name))
+            }
             _ if self.resources_of(state, leader).is_some() => return None,
             Some(id) => LeaderResult::Failed(format!("{id} failed on the leader {}", host.name)),
             None => LeaderResult::Done,
@@ -232,7 +241,9 @@ impl Election {
     ) {
         let mut failure = None;
         for &member in &state.groups[self.work.group].members {
-            let Some(own) = self.resources_of(state, member) else { continue };
+            let Some(own) = self.resources_of(state, member) else {
+                continue;
+            };
             let lacking = done.and_then(|(leader, resources)| Some((leader, own.difference(resources).next()?)));
             let result = match lacking {
                 Some((leader, id)) if *result == LeaderResult::Done => LeaderResult::Failed(format!(

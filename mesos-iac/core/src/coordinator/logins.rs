@@ -23,8 +23,16 @@ impl Roster<'_> {
         }
 
         let mut asked = BTreeMap::new();
-        for (client, participant) in selected.iter().zip(&mut self.participants).filter(|_| !servers.is_empty()) {
-            let secrets: BTreeSet<_> = client.catalog.resources().flat_map(Entry::stored_secrets).collect_tree();
+        for (client, participant) in selected
+            .iter()
+            .zip(&mut self.participants)
+            .filter(|_| !servers.is_empty())
+        {
+            let secrets: BTreeSet<_> = client
+                .catalog
+                .resources()
+                .flat_map(Entry::stored_secrets)
+                .collect_tree();
             for (secret, all) in secrets.iter().filter_map(|secret| servers.get_key_value(secret)) {
                 // A host with such an account of its own is a peer of the others.
                 if all.iter().any(|(server, _)| server.name() == client.name()) {
@@ -41,7 +49,9 @@ impl Roster<'_> {
                 }
             }
         }
-        asked.into_iter().for_each(|(id, (secret, server))| self.add_server(id.key, secret, server));
+        asked
+            .into_iter()
+            .for_each(|(id, (secret, server))| self.add_server(id.key, secret, server));
     }
 
     fn add_server(&mut self, key: String, secret: &SecretSource, (host, resources): &Server<'_>) {
@@ -64,9 +74,8 @@ impl Roster<'_> {
             return;
         }
         // The run must not need a secret that the clients lack, so it cannot check a resource that has another one.
-        let is_checkable = |entry: &&Entry| {
-            entry.stored_secrets().iter().eq([secret]) && !entry.depends_on_observed_values()
-        };
+        let is_checkable =
+            |entry: &&Entry| entry.stored_secrets().iter().eq([secret]) && !entry.depends_on_observed_values();
         let entries = resources.iter().filter_map(|id| host.catalog.entry(id));
         let verification = ValueReader::verifying(&key, &entries.filter(is_checkable).collect::<Vec<_>>());
         catalog.to_mut().entries.extend(verification);

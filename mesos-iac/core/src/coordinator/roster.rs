@@ -302,7 +302,9 @@ impl<'c> Roster<'c> {
             let is_optional = extras.exports.iter().all(|key| extras.logins.contains_key(key));
             if extras.is_supporting && is_optional && (extras.turns.is_some() || !extras.logins.is_empty()) {
                 coordinator.put_on_standby(host);
-                coordinator.only_on_request.extend(extras.turns.is_none().then_some(host));
+                coordinator
+                    .only_on_request
+                    .extend(extras.turns.is_none().then_some(host));
             }
         }
         coordinator

@@ -42,7 +42,10 @@ pub(crate) struct Stage<'c> {
 
 impl<'c> Stages<'c> {
     pub(crate) fn new(cluster: &'c Cluster, selected: &[&'c CompiledHost], mode: Mode, settings: RunSettings) -> Self {
-        let hosts = cluster.hosts().iter().filter(|_| mode == Mode::Apply && !settings.is_deployment);
+        let hosts = cluster
+            .hosts()
+            .iter()
+            .filter(|_| mode == Mode::Apply && !settings.is_deployment);
         let environments: BTreeMap<_, _> = hosts
             .filter_map(|host| Some((host.name(), host.environment_name()?)))
             .collect_tree();
@@ -55,7 +58,10 @@ impl<'c> Stages<'c> {
                 let imports = host.catalog.imported_values();
                 imports.iter().filter_map(|value| depth_of(&value.host)).max()
             };
-            waiting.entry(depth_of(host.name()).or_else(latest_source).unwrap_or(0)).or_default().push(*host);
+            waiting
+                .entry(depth_of(host.name()).or_else(latest_source).unwrap_or(0))
+                .or_default()
+                .push(*host);
         }
         Self {
             cluster,

@@ -266,7 +266,9 @@ impl TurnScheduler {
             return Step::CheckHealth;
         }
         if batch.is_empty() && !pollers.is_empty() {
-            pollers.into_iter().for_each(|host| self.send(host, TurnReply::Poll, outbox));
+            pollers
+                .into_iter()
+                .for_each(|host| self.send(host, TurnReply::Poll, outbox));
             return Step::CheckHealth;
         }
         if candidates.is_empty() {

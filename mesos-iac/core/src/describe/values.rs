@@ -90,7 +90,8 @@ impl Printer {
         if let Some(words) = crate::kinds::without_launcher(value) {
             return self.write(path, &words);
         }
-        if self.is_built_in && value.get("nanos").is_some()
+        if self.is_built_in
+            && value.get("nanos").is_some()
             && let Ok(duration) = std::time::Duration::deserialize(value)
         {
             return self.lines.push(format!("{path} {duration:?}"));

@@ -121,7 +121,11 @@ fn write_yaml(value: &Json) -> Vec<String> {
         Json::Array(items) if is_block(value) => {
             for item in items {
                 let margins = std::iter::once("- ").chain(std::iter::repeat("  "));
-                lines.extend(margins.zip(write_yaml(item)).map(|(margin, line)| format!("{margin}{line}")));
+                lines.extend(
+                    margins
+                        .zip(write_yaml(item))
+                        .map(|(margin, line)| format!("{margin}{line}")),
+                );
             }
         }
         _ => lines.push(yaml_inline(value)),
@@ -154,7 +158,11 @@ fn write_ini(data: &Json) -> Result<String> {
 
     for (name, section) in map.iter().filter_map(|(name, value)| Some((name, value.as_object()?))) {
         if !is_ini_name(name, ']') {
-            return Err(invalid_error("section", name, "a name without brackets, line breaks or surrounding spaces"));
+            return Err(invalid_error(
+                "section",
+                name,
+                "a name without brackets, line breaks or surrounding spaces",
+            ));
         }
         let settings = section.iter().map(write_ini_setting).collect::<Result<String>>()?;
         blocks.push(format!("[{name}]\n{settings}"));
@@ -175,7 +183,8 @@ fn write_ini_setting((key, value): (&String, &Json)) -> Result<String> {
         Json::Bool(_) | Json::Number(_) => Some(value.to_string()),
         Json::Array(_) | Json::Object(_) => None,
     };
-    let expected = "a number, a boolean, or one line without surrounding spaces or a final backslash, in at most one section";
+    let expected =
+        "a number, a boolean, or one line without surrounding spaces or a final backslash, in at most one section";
     let text = text.ok_or_else(|| invalid_error("value of the setting", key, expected))?;
     Ok(format!("{key} = {text}").trim_end().to_owned() + "\n")
 }

@@ -254,7 +254,11 @@ impl Edit {
 
         let mut lines = Lines::parse(&before);
         let edited = self.apply_rule(&mut lines, text.as_deref()).and_then(|_| {
-            let is_plain = self.content.iter().chain([declared]).all(|it| it.plain_bytes().is_some());
+            let is_plain = self
+                .content
+                .iter()
+                .chain([declared])
+                .all(|it| it.plain_bytes().is_some());
             match (lines.to_bytes(), is_plain) {
                 (after, _) if after == before => Ok(declared.clone()),
                 (after, true) => Ok(Content::bytes(&after)),

@@ -65,7 +65,9 @@ impl Members {
 
     pub(crate) fn build(self, role: &str, host: &HostView<'_>) -> Result<MemberList> {
         let (Some(list), Some(join), Some(leave)) = (self.list, self.join, self.leave) else {
-            return Err(Error::message("incomplete members: expected `.list(…)`, `.join(…)` and `.leave(…)`"));
+            return Err(Error::message(
+                "incomplete members: expected `.list(…)`, `.join(…)` and `.leave(…)`",
+            ));
         };
         let is_invalid = |name: &&String| name.is_empty() || name.trim() != *name || name.contains(char::is_control);
         if let Some(name) = self.names.iter().find(is_invalid) {
@@ -138,7 +140,11 @@ impl Converge for MemberList {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         for name in diff.changes.iter().map(|change| &change.property) {
-            let command = if self.members.contains(name) { &self.join } else { &self.leave };
+            let command = if self.members.contains(name) {
+                &self.join
+            } else {
+                &self.leave
+            };
             let mut data = command.private.reveal(system)?;
             data.arguments.push(name.clone().into());
             system.run_checked_with(&command.probe.invocation, &data)?;

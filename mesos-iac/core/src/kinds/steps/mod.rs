@@ -11,8 +11,8 @@ mod verdicts;
 mod wait_for;
 
 pub use assertion::{Assertion, AssertionBuilder, assertion};
-pub use command::{Command, CommandBuilder, Complete, Incomplete, command, script};
 pub(crate) use command::without_launcher;
+pub use command::{Command, CommandBuilder, Complete, Incomplete, command, script};
 pub use guard::{Guard, IntoGuard};
 pub use http_request::{HttpRequest, HttpRequestBuilder, http_request};
 pub use members::Members;

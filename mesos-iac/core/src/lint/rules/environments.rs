@@ -41,15 +41,23 @@ fn check_quorums(cx: &LintCx<'_>) {
     for ((role, _), mut parts) in quorums {
         // Environments with an order are no sites.
         let with_earlier = |name| Some(cluster.environments_before(name)).filter(|earlier| !earlier.is_empty());
-        let ordered = parts.keys().filter_map(|name| Some(with_earlier(name)?.into_iter().chain([*name])));
+        let ordered = parts
+            .keys()
+            .filter_map(|name| Some(with_earlier(name)?.into_iter().chain([*name])));
         let ordered: BTreeSet<&str> = ordered.flatten().collect_tree();
         parts.retain(|name, _| !ordered.contains(name));
 
         let sizes = || parts.values().map(Vec::len);
         let is_part_of_whole = sizes().all(|size| size < SMALLEST_QUORUM) || sizes().any(|size| size == 2);
         if parts.len() > 1 && sizes().sum::<usize>() >= SMALLEST_QUORUM && is_part_of_whole {
-            let parts = parts.iter().map(|(name, hosts)| format!("{} in {name}", fold_names(hosts.iter().copied())));
-            let message = format!("role {} forms a quorum in each environment: {}", short_role_name(role), join_list(parts));
+            let parts = parts
+                .iter()
+                .map(|(name, hosts)| format!("{} in {name}", fold_names(hosts.iter().copied())));
+            let message = format!(
+                "role {} forms a quorum in each environment: {}",
+                short_role_name(role),
+                join_list(parts)
+            );
             cx.report(SPLIT_QUORUM.finding(message).hint(
                 "for sites of one cluster, replace `.environment(…)` with `.in_group(…)`; for separate clusters, order \
                  them with `attributes_of(…).after(…)`",

@@ -144,7 +144,9 @@ fn check_tested_systems(cx: &LintCx<'_>, declared: &BTreeSet<&str>) {
         let is_meant = declared.contains(name) || ["redhat", "suse"].contains(&name);
         if is_meant && !declared.contains(id.as_str()) {
             let role = short_role_name(role);
-            let finding = UNREAD_ATTRIBUTE.finding(format!("no host has the os `{id}`, so a condition of role {role} never holds"));
+            let finding = UNREAD_ATTRIBUTE.finding(format!(
+                "no host has the os `{id}`, so a condition of role {role} never holds"
+            ));
             cx.report(finding.hint(format!(
                 "name a system without its family or version, or use `Condition::family(…)`; the hosts declare: {}",
                 join_list(declared)

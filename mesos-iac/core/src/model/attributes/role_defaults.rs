@@ -125,7 +125,9 @@ impl HostView<'_> {
 pub(in crate::model) fn rank(defaults: &mut [RoleDefault], roles: &[RoleInstance], host: HostView<'_>) -> Problems {
     let mut included = BTreeMap::new();
     for one in &*defaults {
-        included.entry(one.role).or_insert_with(|| included_roles(roles, one.role));
+        included
+            .entry(one.role)
+            .or_insert_with(|| included_roles(roles, one.role));
     }
     let includes = |outer: &RoleDefault, inner: &RoleDefault| included[outer.role].contains(inner.role);
     let overrides = |outer: &RoleDefault, inner: &RoleDefault| {
@@ -161,7 +163,11 @@ pub(in crate::model) fn rank(defaults: &mut [RoleDefault], roles: &[RoleInstance
 
 fn describe_disagreement(first: &RoleDefault, second: &RoleDefault) -> Problem {
     // The message names the roles in alphabetical order.
-    let pair = if first.role < second.role { [first, second] } else { [second, first] };
+    let pair = if first.role < second.role {
+        [first, second]
+    } else {
+        [second, first]
+    };
     let [one, two] = pair.map(|it| format!("{} from role {}", it.value, short_role_name(it.role)));
     let message = format!("attribute `{}` has two defaults: {one}, and {two}", first.attribute);
 

@@ -671,7 +671,14 @@ impl Drafts {
             other => Some(other.clone()),
         };
         let mut earlier = self.resources.iter().filter(|draft| draft.parts.id == parts.id);
-        earlier.any(|draft| !draft.parts.after.iter().map(resolve).eq(parts.after.iter().map(resolve)))
+        earlier.any(|draft| {
+            !draft
+                .parts
+                .after
+                .iter()
+                .map(resolve)
+                .eq(parts.after.iter().map(resolve))
+        })
     }
 }
 

@@ -40,7 +40,10 @@ fn find_earlier<'g>(environments: &'g Groups, name: &str) -> BTreeSet<&'g str> {
 pub(super) fn check_order(environments: &Groups, systems: &Groups) -> Vec<Problem> {
     let mut problems = Vec::new();
     for system in systems.values().filter(|system| !system.after.is_empty()) {
-        let message = format!("invalid `.after(…)` on the system `{}`: only environments have an order", system.name);
+        let message = format!(
+            "invalid `.after(…)` on the system `{}`: only environments have an order",
+            system.name
+        );
         problems.push(Problem::new(Code::InvalidValue, message).at("declared", system.at.clone()));
     }
 

@@ -4,7 +4,8 @@ use crate::model::attributes::{computed, usage};
 use crate::model::template::JsonForm;
 use crate::model::variables::Conversion;
 use crate::model::{
-    Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Error, Host, Key, Os, Precedence, Result, Scope, Value,
+    Arch, Assignment, AttributeError, AttributeValue, Attributes, Cluster, Error, Host, Key, Os, Precedence, Result,
+    Scope, Value,
 };
 use crate::words::{HostName, Location};
 use std::borrow::Cow;
@@ -222,8 +223,15 @@ impl<'w> HostView<'w> {
         let whole = of_scopes.iter().rposition(|(_, one)| !one.value.is_entry());
         let of_roles = whole.is_none().then(|| self.effective_role_defaults(attribute));
 
-        let of_scopes = of_scopes[whole.unwrap_or(0)..].iter().map(|(_, one)| Cow::Borrowed(*one));
-        of_roles.into_iter().flatten().map(Cow::Owned).chain(of_scopes).collect()
+        let of_scopes = of_scopes[whole.unwrap_or(0)..]
+            .iter()
+            .map(|(_, one)| Cow::Borrowed(*one));
+        of_roles
+            .into_iter()
+            .flatten()
+            .map(Cow::Owned)
+            .chain(of_scopes)
+            .collect()
     }
 
     /// Returns the default and the entries that the roles give to an attribute, unless a variable overrides them.

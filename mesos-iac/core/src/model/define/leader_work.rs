@@ -78,7 +78,9 @@ impl Cx<'_> {
         };
 
         let work = &self.drafts.resources[first..];
-        self.updates.leader_work.extend(work.iter().map(|draft| draft.parts.id.clone()));
+        self.updates
+            .leader_work
+            .extend(work.iter().map(|draft| draft.parts.id.clone()));
         let is_local = |resource: &dyn Any| resource.downcast_ref().is_some_and(Command::has_only_local_guard);
         if let Some(draft) = work.iter().find(|draft| is_local(&*draft.parts.resource)) {
             self.record_error(Error::message(format!(

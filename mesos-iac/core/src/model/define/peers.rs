@@ -163,11 +163,7 @@ impl<'w> World<'w> {
             || (0..count).collect(),
             |key| self.find_once(Lookup::Condition(key), count, may_hold),
         );
-        for index in candidates
-            .iter()
-            .copied()
-            .filter(|index| self.is_visible(from, *index))
-        {
+        for index in candidates.iter().copied().filter(|index| self.is_visible(from, *index)) {
             let host = self.host_view(index);
             if condition.selects(&host)? {
                 hosts.push(host);

@@ -1,7 +1,7 @@
 use super::{ObservedType, RemoteValue, ValueReader};
 use crate::model::{
-    Content, ContentSource, Dependencies, Dependency, Error, FormedSecret, IntoContent, Kind as _, Parts, ReadSystem, Result,
-    SecretForm,
+    Content, ContentSource, Dependencies, Dependency, Error, FormedSecret, IntoContent, Kind as _, Parts, ReadSystem,
+    Result, SecretForm,
 };
 use crate::words::{ResourceId, Secret, SecretSource, ValueRef};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};

@@ -32,7 +32,9 @@ pub(crate) fn run_health_check(system: &dyn ReadSystem, check: &CompiledHostChec
 /// Returns an error that lists the differences between a resource and the host.
 pub(crate) fn require_no_change(entry: &Entry, system: &dyn ReadSystem) -> Result<()> {
     let checked = catch_panic(|| entry.resource.behavior().check(system));
-    match checked.map_err(|panicked| Error::message(format!("the check of {} panicked: {}", entry.id, panicked.message)))?? {
+    match checked
+        .map_err(|panicked| Error::message(format!("the check of {} panicked: {}", entry.id, panicked.message)))??
+    {
         Check::NoChange => Ok(()),
         Check::Change(diff) => {
             let changes = diff.changes.iter();

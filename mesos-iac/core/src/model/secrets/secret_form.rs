@@ -130,9 +130,12 @@ impl SecretForm {
     #[must_use]
     pub fn escaped(self, text: &str) -> String {
         match self {
-            Self::Word | Self::Line | Self::NameAndPassword | Self::ZooKeeperPassword | Self::JavaProperty | Self::Ini => {
-                text.to_owned()
-            }
+            Self::Word
+            | Self::Line
+            | Self::NameAndPassword
+            | Self::ZooKeeperPassword
+            | Self::JavaProperty
+            | Self::Ini => text.to_owned(),
             Self::Yaml => Self::Json.escaped(text).chars().map(escape_for_yaml).collect(),
             Self::Json => {
                 let quoted = serde_json::Value::from(text).to_string();

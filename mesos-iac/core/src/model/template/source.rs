@@ -203,7 +203,10 @@ impl AttributeTemplate {
 
         render_cached(&self.source, &context).map_err(|error| {
             let message = error.to_string();
-            if let Some((_, error)) = required.iter().find(|(field, _)| message.contains(&describe_unset(field))) {
+            if let Some((_, error)) = required
+                .iter()
+                .find(|(field, _)| message.contains(&describe_unset(field)))
+            {
                 return error.clone();
             }
 

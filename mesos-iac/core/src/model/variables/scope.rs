@@ -217,7 +217,8 @@ impl VariableScope {
             if memos.results.varying_attributes.contains(attribute) {
                 restrict_to(Validity::Host);
             }
-            let is_set_by_role = !self.0.viewpoint.is_inventory() && !host.effective_role_defaults(attribute).is_empty();
+            let is_set_by_role =
+                !self.0.viewpoint.is_inventory() && !host.effective_role_defaults(attribute).is_empty();
             if is_set_by_role || !host.cluster().assignments(host.index(), attribute).is_empty() {
                 return attribute_value();
             }

@@ -173,7 +173,9 @@ fn order_environments(topology: &mut Topology, cluster: &Cluster, drafts: &[Draf
     }
 
     for (name, first) in &members {
-        let later = members.iter().filter(|(other, _)| cluster.environments_before(other).contains(name));
+        let later = members
+            .iter()
+            .filter(|(other, _)| cluster.environments_before(other).contains(name));
         let later: Vec<&HostName> = later.flat_map(|(_, hosts)| hosts).copied().collect();
         if !later.is_empty() {
             topology.add_order(format!("environment {name}"), first, &later);
@@ -185,21 +187,29 @@ fn order_environments(topology: &mut Topology, cluster: &Cluster, drafts: &[Draf
 fn order_servers(topology: &mut Topology, cluster: &Cluster, drafts: &mut [Draft]) {
     let mut servers = BTreeMap::<&SecretSource, Vec<usize>>::new();
     for (index, draft) in drafts.iter().enumerate().filter(|(_, draft)| draft.key.is_some()) {
-        draft.accepted.iter().for_each(|secret| servers.entry(secret).or_default().push(index));
+        draft
+            .accepted
+            .iter()
+            .for_each(|secret| servers.entry(secret).or_default().push(index));
     }
     let mut clients = BTreeMap::<usize, BTreeSet<usize>>::new();
     for (index, draft) in drafts.iter().enumerate() {
         let used = draft.secrets.iter().flat_map(|(_, sources)| sources.iter());
         let used = used.filter(|secret| !draft.accepted.contains(*secret));
         for &server in used.filter_map(|secret| servers.get(secret)).flatten() {
-            clients.entry(server).or_default().extend(cluster.is_visible(index, server).then_some(index));
+            clients
+                .entry(server)
+                .or_default()
+                .extend(cluster.is_visible(index, server).then_some(index));
         }
     }
 
     for (server, clients) in clients {
         let names: Vec<&HostName> = clients.iter().map(|client| &drafts[*client].name).collect();
         let group = topology.add_order("the server of a new secret".to_owned(), &[&drafts[server].name], &names);
-        clients.into_iter().for_each(|client| drafts[client].servers.push(group));
+        clients
+            .into_iter()
+            .for_each(|client| drafts[client].servers.push(group));
     }
 }
 

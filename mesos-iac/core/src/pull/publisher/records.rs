@@ -41,7 +41,8 @@ impl<F: Frontend> Publisher<'_, F> {
             };
             let old = last.records.get(&draft.name).filter(|old| old.id == id);
             if old.is_some_and(|old| old.secrets != draft.secret_marks)
-                && let Some(own) = (manifest.outline.topology.as_mut()).and_then(|it| it.memberships.get_mut(&draft.name))
+                && let Some(own) =
+                    (manifest.outline.topology.as_mut()).and_then(|it| it.memberships.get_mut(&draft.name))
             {
                 own.needs.clone_from(&draft.servers);
             }

@@ -345,7 +345,12 @@ pub(super) fn assign_places(nodes: &mut [Node], groups: &[Group]) {
         .iter()
         .flat_map(|node| &node.membership.groups)
         .for_each(|group| members[*group] += 1);
-    let stage = |node: &Node| (node.membership.predecessors(groups).count() + node.membership.follows.len(), !has_failed(node));
+    let stage = |node: &Node| {
+        (
+            node.membership.predecessors(groups).count() + node.membership.follows.len(),
+            !has_failed(node),
+        )
+    };
     let mut hosts: Vec<usize> = (0..nodes.len()).filter(|host| nodes[*host].place > 0).collect();
     hosts.sort_by_cached_key(|host| stage(&nodes[*host]));
     let (mut classes, mut order) = (BTreeSet::new(), Vec::new());

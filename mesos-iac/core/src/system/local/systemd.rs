@@ -418,14 +418,18 @@ pub(super) fn journal_entries(name: &str, since: Option<SystemTime>, lines: u8) 
     // Pass only one of `--since` and `--lines`. With both, some versions of `journalctl` print the first lines instead
     // of the last.
     let range = since.unwrap_or_else(|| format!("--lines={lines}"));
-    let journal = |filter: &str| run_diagnostic(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", filter]);
+    let journal =
+        |filter: &str| run_diagnostic(["journalctl", &range, "--no-pager", "--quiet", "--output=cat", filter]);
     let of_all = journal(&format!("--unit={name}"))?;
     let Some(of_processes) = journal(&format!("_SYSTEMD_UNIT={name}")) else {
         return Some(select_cause_and_last_lines(&of_all, lines.into()));
     };
 
     // If systemd cannot start the new process, the unit's own entries show only how the old one stopped.
-    let (mut text, prefix) = (select_cause_and_last_lines(&of_processes, lines.into()), format!("{name}: Failed to "));
+    let (mut text, prefix) = (
+        select_cause_and_last_lines(&of_processes, lines.into()),
+        format!("{name}: Failed to "),
+    );
     for line in of_all.lines().filter(|line| line.starts_with(&prefix)) {
         if !text.contains(line) {
             text.extend(["\n", line]);
