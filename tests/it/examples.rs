@@ -32,6 +32,7 @@ examples! {
     photon_agents "../../examples/photon_agents.rs",
     php_company "../../examples/php_company.rs",
     postgresql_replica "../../examples/postgresql_replica.rs",
+    replicated_database "../../examples/replicated_database/main.rs",
     rolling_apps "../../examples/rolling_apps.rs",
     rolling_zookeeper "../../examples/rolling_zookeeper.rs",
     schema_migration "../../examples/schema_migration.rs",
@@ -46,7 +47,7 @@ examples! {
 /// published setup that has the same problem.
 pub(crate) type Example = (&'static str, fn() -> Result<Cluster>, &'static [&'static str]);
 
-pub(crate) const EXAMPLES: [Example; 19] = [
+pub(crate) const EXAMPLES: [Example; 20] = [
     (
         "ansible_mesos",
         ansible_mesos::cluster,
@@ -66,6 +67,7 @@ pub(crate) const EXAMPLES: [Example; 19] = [
     ("photon_agents", photon_agents::cluster, &[]),
     ("php_company", || php_company::cluster("13"), &[]),
     ("postgresql_replica", postgresql_replica::cluster, &[]),
+    ("replicated_database", replicated_database::cluster, &[]),
     ("rolling_apps", rolling_apps::cluster, &[]),
     ("rolling_zookeeper", rolling_zookeeper::cluster, &[]),
     ("schema_migration", schema_migration::cluster, &[]),
@@ -85,14 +87,16 @@ pub(crate) const EXAMPLES: [Example; 19] = [
 ];
 
 /// Variables from which the examples read secrets.
-pub(crate) const SECRETS: [&str; 7] = [
+pub(crate) const SECRETS: [&str; 9] = [
     "ALERT_WEBHOOK",
     "BACKUP_PASSWORD",
     "BACKUP_SSH_KEY",
     "BLOG_PASSWORD",
     "DATABASE_PASSWORD",
     "REDIS_PASSWORD",
+    "REPLICATION_PASSWORD",
     "SHOP_PASSWORD",
+    "SUPERUSER_PASSWORD",
 ];
 
 #[test]
@@ -138,7 +142,8 @@ fn examples_have_only_expected_findings() {
 #[test]
 fn examples_are_short_and_documented() {
     for (name, ..) in EXAMPLES {
-        let text = std::fs::read_to_string(repository().join(format!("examples/{name}.rs"))).unwrap();
+        let read = |suffix| std::fs::read_to_string(repository().join(format!("examples/{name}{suffix}")));
+        let text = read(".rs").or_else(|_| read("/main.rs")).unwrap();
         let limit = if name == "php_company" { 100 } else { 149 };
         assert!(text.lines().count() <= limit, "{name} has more than {limit} lines");
         assert!(text.starts_with("//! "), "{name} has no module documentation");

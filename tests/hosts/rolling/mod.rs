@@ -1,6 +1,7 @@
 //! Tests the examples that demonstrate observed values and rolling updates.
 
 mod apps;
+mod database;
 mod example;
 pub(crate) mod php;
 mod values;
@@ -26,6 +27,7 @@ pub(crate) fn groups() -> Vec<Group> {
         php::CASES
             .group("php", &["web-1", "web-2"], php::TESTS)
             .quick_tests(&["fatal_reload_fails_apply"]),
+        CASES.group("database", &database::HOSTS, database::TESTS).timed(),
         CASES.group("zookeeper", &["zk-1:java", "zk-2:java", "zk-3:java"], zookeeper::TESTS),
     ]
 }

@@ -33,13 +33,14 @@ enum Source {
 
 const RPM_SCRIPTS: &[&str] = &["rpm-distribution.sh", "rpm-packages.sh", "rpm-repository.sh"];
 
-const SYSTEMS: [(&str, Source); 17] = [
+const SYSTEMS: [(&str, Source); 18] = [
     ("debian11", Source::Debian("11")),
     ("debian12", Source::Debian("12")),
     ("debian13", Source::Debian("13")),
     ("debian-sid", Source::Debian("sid")),
     ("servers12", Source::Listed("12", "server-packages.txt")),
     ("servers13", Source::Listed("13", "server-packages.txt")),
+    ("database12", Source::Listed("12", "database-packages.txt")),
     ("old11", Source::Listed("11", "old-packages.txt")),
     ("old12", Source::Listed("12", "old-packages.txt")),
     ("java", Source::Layer("debian12", &["java.sh"])),

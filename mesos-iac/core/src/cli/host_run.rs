@@ -172,7 +172,7 @@ impl HostsAndSecrets<'_> {
         let own = catalog
             .resources()
             .filter(|_| !self.accounts.is_empty())
-            .flat_map(crate::converge::stored_secrets);
+            .flat_map(Entry::stored_secrets);
         // A file logs in to the user of its own host, even if other hosts have the same user.
         let is_own_user = |entry: &Entry| {
             let writes = entry.resource.behavior().effects().writes;

@@ -7,8 +7,8 @@ use crate::coordinator::{
     HostContext, HostFailure, Progress, Roster, RunSettings, Stages, resolve_only_option, run_in_process,
     validate_only_option,
 };
-use crate::model::run::updates::HostUpdates;
-use crate::model::{Cluster, HostSelection, Problems};
+use crate::model::run::updates::{CompiledHostCheck, HostUpdates};
+use crate::model::{Cluster, HostSelection, Problems, ReadSystem as _, probe};
 use crate::plan::{Plan, PredictedResult};
 use crate::system::FakeSystem;
 use crate::words::{HostName, fold_names};
@@ -37,7 +37,11 @@ pub struct FakeCluster {
     interruption: Option<usize>,
     /// Number of hosts that work at the same time.
     parallel: NonZeroUsize,
+    has_fake_leader: bool,
 }
+
+/// The command whose result [`FakeCluster::leader`] defines.
+const FAKE_LEADER_CHECK: &str = "fake-leader-check";
 
 impl FakeCluster {
     /// Creates a [`FakeHost`] for each host of a cluster, without applying anything. A pool gets one member,
@@ -65,6 +69,7 @@ impl FakeCluster {
             settings: RunSettings::default(),
             options: RunOptions::default(),
             interruption: None,
+            has_fake_leader: false,
         }
     }
 
@@ -105,6 +110,29 @@ impl FakeCluster {
             host.system = change(std::mem::take(&mut host.system));
         }
         self
+    }
+
+    /// Makes a host the leader of its roles, in place of their checks of `leader_last`. It stays the leader in later
+    /// runs.
+    #[track_caller]
+    pub fn leader(&mut self, host: &str) -> &mut Self {
+        self.has_fake_leader = true;
+        self.prepare("*", |system| system.with_command([FAKE_LEADER_CHECK], 1))
+            .prepare(host, |system| system.with_command([FAKE_LEADER_CHECK], 0))
+    }
+
+    fn replace_leader_checks(&mut self) {
+        let fake = probe([FAKE_LEADER_CHECK])
+            .ok()
+            .map(|it| CompiledHostCheck::Probe(it.read_only()));
+        for update in self
+            .compiled
+            .updates
+            .values_mut()
+            .flat_map(|updates| &mut updates.roles)
+        {
+            update.rules.leader_check = update.rules.leader_check.take().and_then(|_| fake.clone());
+        }
     }
 
     /// Selects the hosts of the next run, like `--limit`.
@@ -241,6 +269,9 @@ impl FakeCluster {
     }
 
     fn run(&mut self, mode: Mode) -> FakeRun {
+        if self.has_fake_leader {
+            self.replace_leader_checks();
+        }
         let (limit, unreachable) = (self.limit.take(), std::mem::take(&mut self.unreachable));
         let is_selected = |host: &&CompiledHost| limit.as_ref().is_none_or(|names| names.contains(host.name()));
         let mut selected: Vec<&CompiledHost> = self.compiled.hosts.iter().filter(is_selected).collect();

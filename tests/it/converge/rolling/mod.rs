@@ -1,8 +1,11 @@
 //! Tests rolling updates on fake hosts and in sandboxes. An update consists of turns. In each turn, one host updates
 //! one role.
 
+mod environments;
 mod followers;
+mod leaders;
 mod reverts;
+mod wrappers;
 
 use crate::support::Lab;
 use mesos_iac::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};

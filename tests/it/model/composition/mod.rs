@@ -1,7 +1,9 @@
 //! Tests how roles compose: instances, merges, edits, amendments, and waits for packages.
 
 mod amendments;
+mod data_files;
 mod edits;
+mod entries;
 mod instances;
 mod merge_properties;
 mod merges;

@@ -3,7 +3,7 @@
 use crate::kinds::Command;
 use crate::model::observed::leadership_of;
 use crate::model::run::turns::Moment;
-use crate::model::{Block, Cx, Error, Result, Role, RoleInstance, short_type_name};
+use crate::model::{Block, Cx, Error, Result, Role, RoleInstance, RoleReference, short_type_name};
 use std::any::{Any, type_name};
 
 impl Cx<'_> {
@@ -21,11 +21,17 @@ impl Cx<'_> {
     /// # #[resource(package("patroni"))]
     /// # struct Patroni;
     /// # fn declare(cx: &mut Cx<'_>, password: Secret) {
-    /// cx.on_leader_before_update::<Patroni, _>(|cx| cx.add(postgres_user("replicator").password(&password)));
+    /// cx.on_leader_before_update(role::<Patroni>(), |cx| {
+    ///     cx.add(postgres_user("replicator").password(&password))
+    /// });
     /// # }
     /// ```
     #[track_caller]
-    pub fn on_leader_before_update<R: Role, B: Block>(&mut self, block: impl FnOnce(&mut Self) -> B) -> Option<B::Out> {
+    pub fn on_leader_before_update<R: Role, B: Block>(
+        &mut self,
+        _: RoleReference<R>,
+        block: impl FnOnce(&mut Self) -> B,
+    ) -> Option<B::Out> {
         let role = self.find_rolling_role::<R>();
         self.on_one_host(role, Moment::BeforeUpdate, block)
     }
@@ -33,7 +39,11 @@ impl Cx<'_> {
     /// Like [`Cx::on_leader_before_update`], but applies the resources once all hosts of the role are updated. Updates
     /// that come after that of `R` wait for them.
     #[track_caller]
-    pub fn on_leader_after_update<R: Role, B: Block>(&mut self, block: impl FnOnce(&mut Self) -> B) -> Option<B::Out> {
+    pub fn on_leader_after_update<R: Role, B: Block>(
+        &mut self,
+        _: RoleReference<R>,
+        block: impl FnOnce(&mut Self) -> B,
+    ) -> Option<B::Out> {
         let role = self.find_rolling_role::<R>();
         self.on_one_host(role, Moment::AfterUpdate, block)
     }
