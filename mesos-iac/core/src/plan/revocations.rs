@@ -53,7 +53,8 @@ pub(crate) fn find_revocations<'c>(
     }
 
     let (mut declared, mut given) = (HashMap::new(), HashSet::new());
-    for entry in catalog.resources() {
+    // A plan has an anchor in place of a resource whose condition is false.
+    for entry in &catalog.entries {
         let recorded = ledger.granted.get(&entry.id);
         if recorded.is_none() && entry.resource.behavior().access().is_none() {
             continue;
