@@ -28,8 +28,34 @@ fn cluster() -> ClusterBuilder {
     one_host_per_family(Family::Debian).attribute(OWNER)
 }
 
+#[derive(Role, Clone)]
+#[role(name = "lints-voter")]
+#[resource(service("voter").running())]
+struct Voter;
+
+impl Declares for Voter {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        Ok(Some(RollingUpdate::new(MaxUnavailable::OneWithQuorum)))
+    }
+}
+
+fn voters(place: fn(Host, String) -> Host) -> ClusterBuilder {
+    let voters = hosts("v[1-3]").each(|index, host| place(host, format!("site{index}")));
+    Cluster::new("sites").hosts(voters.role(Voter))
+}
+
 pub(super) fn cases() -> Vec<Case> {
     vec![
+        Case {
+            lint: &lint::SPLIT_QUORUM,
+            bad: || voters(Host::environment),
+            good: || voters(Host::in_group),
+        },
+        Case {
+            lint: &lint::SELECTION_MISSES_HOST,
+            bad: || cluster().hosts_matching("*", |host| host).hosts(host("late")),
+            good: || cluster().hosts(host("late")).hosts_matching("*", |host| host),
+        },
         Case {
             lint: &lint::TEMPLATE_IN_ATTRIBUTE,
             bad: || cluster().set(CONTACT, "{{ site_owner }}@example.org"),

@@ -9,7 +9,7 @@ use crate::model::{
     Inventory, Key, Lint, Precedence, Problem, Problems, Result, Role, RoleInstance, Scope, Workload, nearest,
     registry,
 };
-use crate::words::{HostName, HostPattern, Location, fold_names};
+use crate::words::{HostName, HostPattern, Location};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -32,6 +32,8 @@ pub struct Cluster {
     pub(crate) import_warnings: Problems,
     /// The former names of attributes that inputs and imports use, each with the place of its first use.
     pub(crate) former_names: BTreeMap<String, String>,
+    /// The place of each selection that comes before some of its hosts, with these hosts.
+    pub(crate) missed_hosts: Vec<(Location, Vec<HostName>)>,
     pub(crate) facts: FactsFile,
     pub(crate) inventory: Inventory,
     allowed: Vec<Allowance>,
@@ -548,12 +550,13 @@ impl ClusterBuilder {
         self
     }
 
-    /// Applies the closure `change` to each host that matches the pattern. It is an error if no host matches, or if a
-    /// matching host is declared after this call.
+    /// Applies the closure `change` to each previously declared host that matches the pattern. It is an error if no
+    /// host matches. `check` warns about a matching host that is declared later.
     ///
     /// Text can also select hosts as `--limit` does, such as `"role=web and not environment=staging"`.
     #[track_caller]
     pub fn hosts_matching(mut self, pattern: impl IntoHostPattern, mut change: impl FnMut(Host) -> Host) -> Self {
+        let at = Location::caller();
         let selected = pattern.into_host_selection();
         let selected = selected
             .map_err(|message| Box::new(Problem::new(Code::InvalidValue, message)))
@@ -561,7 +564,7 @@ impl ClusterBuilder {
                 let selected = self
                     .select(&selection)
                     .map_err(|error| Box::new(error.into_problem("", &self.hosts)))?;
-                self.record_selection(Selected::Matching(selection));
+                self.record_selection(Selected::Matching(selection), at);
                 Ok(selected)
             });
         match selected {
@@ -573,8 +576,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Applies the closure `change` to each host that is named in `group`, such as a group from an inventory. It is an
-    /// error if `group` has hosts but none of them is declared, or if one of them is declared after this call.
+    /// Applies the closure `change` to each previously declared host that is named in `group`, such as a group from an
+    /// inventory. It is an error if `group` has hosts but none of them is declared.
     #[track_caller]
     pub fn hosts_in(mut self, group: impl Into<Hosts>, mut change: impl FnMut(Host) -> Host) -> Self {
         let group = group.into();
@@ -594,7 +597,10 @@ impl ClusterBuilder {
                 *host = change(host.clone());
             }
         }
-        self.record_selection(Selected::Named(members.into_keys().cloned().collect_tree()));
+        self.record_selection(
+            Selected::Named(members.into_keys().cloned().collect_tree()),
+            Location::caller(),
+        );
         self.problems.extend(group.problems);
         self
     }
@@ -606,18 +612,17 @@ impl ClusterBuilder {
         }
     }
 
-    #[track_caller]
-    fn record_selection(&mut self, hosts: Selected) {
+    fn record_selection(&mut self, hosts: Selected, at: Location) {
         self.selections.push(UsedSelection {
             hosts,
             declared: self.hosts.len(),
-            at: Location::caller(),
+            at,
         });
     }
 
-    /// Returns an error if a selection matches hosts that were declared after it. Its closure may borrow from the
+    /// Returns the hosts that a selection matches, but that were declared after it. Its closure may borrow from the
     /// caller, so the builder cannot keep it for them.
-    fn find_missed_hosts(&self, used: &UsedSelection) -> Option<Problem> {
+    fn find_missed_hosts(&self, used: &UsedSelection) -> Option<(Location, Vec<HostName>)> {
         let later = used.declared..self.hosts.len();
         let mut missed = match &used.hosts {
             _ if later.is_empty() => return None,
@@ -628,15 +633,8 @@ impl ClusterBuilder {
         };
         missed.retain(|host| later.contains(host));
 
-        let first = &self.hosts[*missed.first()?];
-        let names = fold_names(missed.iter().map(|host| self.hosts[*host].name()));
-        let message = format!("the selection also matches {names}, but comes before that declaration");
-        Some(
-            Problem::new(Code::InvalidValue, message)
-                .at("selected", used.at.clone())
-                .at("declared", first.declared_at().clone())
-                .hint("move the selection below `.hosts(…)`, or narrow it so that it leaves these hosts out"),
-        )
+        let names: Vec<HostName> = missed.iter().map(|host| self.hosts[*host].name().clone()).collect();
+        (!names.is_empty()).then(|| (used.at.clone(), names))
     }
 
     /// Builds the cluster.
@@ -645,14 +643,14 @@ impl ClusterBuilder {
     /// The cluster has no hosts, a host is declared twice, a pattern matches no host, an appliance is unknown, a value
     /// has the wrong type, or an attribute has two types. The error lists all problems that can be found without
     /// compiling.
-    pub fn build(mut self) -> Result<Cluster> {
+    pub fn build(self) -> Result<Cluster> {
         // Two versions of a crate cause many other errors, whose hints would mislead.
         registry::find_duplicate_crates().into_result(())?;
 
-        for used in std::mem::take(&mut self.selections) {
-            self.problems.extend(self.find_missed_hosts(&used));
-        }
-        let (cluster, problems) = self.assemble();
+        let selections = self.selections.iter();
+        let missed_hosts = selections.filter_map(|used| self.find_missed_hosts(used)).collect();
+        let (mut cluster, problems) = self.assemble();
+        cluster.missed_hosts = missed_hosts;
         Ok(problems.into_result(cluster)?)
     }
 
@@ -732,6 +730,7 @@ impl ClusterBuilder {
             inputs: crate::model::Assignments::new(),
             import_warnings: Problems::new(),
             former_names: BTreeMap::new(),
+            missed_hosts: Vec::new(),
             facts: self.facts,
             inventory: Inventory::default(),
             allowed: self.allowed,
