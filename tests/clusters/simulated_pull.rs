@@ -8,6 +8,8 @@ use mesos_iac::prelude::*;
 struct Settings {
     #[attr(default = "1")]
     release: String,
+    #[attr(default = false)]
+    is_server: bool,
 }
 
 #[derive(Role, Clone)]
@@ -29,6 +31,9 @@ impl Declares for Simulated {
             Ok("disabled") => _ = cx.add(user("leaver").disabled()),
             Ok(_) => _ = cx.add(user("leaver")),
             Err(_) => {}
+        }
+        if cx.get(Settings::IS_SERVER)? {
+            cx.accepts_secret(&Secret::<String>::from_env("TOKEN"));
         }
         cx.add(file("/etc/large").content("large-canary\n".repeat(5000)));
         cx.add(file("/etc/token").content(Secret::from_env("TOKEN")));
@@ -57,6 +62,16 @@ pub(crate) fn with_workers(at_most: u32) -> Result<Cluster> {
                 .role(Simulated),
         )
         .pool(pool("workers").at_most(at_most).role(Simulated));
+    if let Ok(server) = std::env::var("SERVER") {
+        cluster = cluster.hosts_matching(server.as_str(), |host| host.set(Settings::IS_SERVER, true));
+    }
+    if let Ok(staging) = std::env::var("STAGING") {
+        cluster = cluster
+            .environment(attributes_of("staging"))
+            .environment(attributes_of("production").after("staging"))
+            .hosts_matching("web-*", |host| host.environment("production"))
+            .hosts_matching(staging.as_str(), |host| host.environment("staging"));
+    }
     let builders = std::env::var("BUILDERS").ok().and_then(|count| count.parse().ok());
     let builders = builders.unwrap_or(2);
     if builders > 0 {

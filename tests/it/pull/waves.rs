@@ -18,7 +18,7 @@ fn publish_waves(site: &Simulation, token: &str, options: &str) -> Vec<Value> {
     let line = format!("{PUBLISH} --format json {options}");
     let publish = || {
         site.lab.run_with(&line.split(' ').collect::<Vec<_>>(), |command| {
-            command.env("TOKEN", token);
+            command.env("TOKEN", token).envs(&site.variables);
         })
     };
     let output = site.fleet.follow(publish).unwrap().expect(0);
@@ -48,6 +48,23 @@ fn failed_host_goes_first() {
     let site = Simulation::published();
     site.report(5, News::Failure("no space"));
     assert_eq!(publish_waves(&site, "new-token", "--waves 100%")[0], json!(["web-5"]));
+}
+
+#[test]
+fn earlier_environment_goes_first() {
+    let mut site = Simulation::published();
+    site.variables.insert("STAGING", "web-[4-5]".into());
+
+    let waves = publish_waves(&site, "new-token", "--waves 100%");
+    assert_eq!(waves[..2], [json!(["web-4"]), json!(["web-5"])], "{waves:?}");
+}
+
+#[test]
+fn server_gets_a_new_secret_before_its_clients() {
+    let mut site = Simulation::published();
+    site.variables.insert("SERVER", "web-4".into());
+
+    assert_eq!(publish_waves(&site, "new-token", "--waves 100%")[0], json!(["web-4"]));
 }
 
 #[test]

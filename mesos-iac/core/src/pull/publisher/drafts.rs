@@ -178,7 +178,15 @@ fn order_environments(topology: &mut Topology, cluster: &Cluster, drafts: &[Draf
             .filter(|(other, _)| cluster.environments_before(other).contains(name));
         let later: Vec<&HostName> = later.flat_map(|(_, hosts)| hosts).copied().collect();
         if !later.is_empty() {
-            topology.add_order(format!("environment {name}"), first, &later);
+            let group = topology.add_group(format!("environment {name}"), first);
+            for host in later {
+                topology
+                    .memberships
+                    .entry(host.clone())
+                    .or_default()
+                    .follows
+                    .push(group);
+            }
         }
     }
 }
@@ -205,8 +213,7 @@ fn order_servers(topology: &mut Topology, cluster: &Cluster, drafts: &mut [Draft
     }
 
     for (server, clients) in clients {
-        let names: Vec<&HostName> = clients.iter().map(|client| &drafts[*client].name).collect();
-        let group = topology.add_order("the server of a new secret".to_owned(), &[&drafts[server].name], &names);
+        let group = topology.add_group("the server of a new secret".to_owned(), &[&drafts[server].name]);
         clients
             .into_iter()
             .for_each(|client| drafts[client].servers.push(group));

@@ -34,7 +34,7 @@ pub(super) struct Membership {
     pub(super) turns: Vec<usize>,
     /// Servers from which it downloads.
     pub(super) mirrors: Vec<usize>,
-    /// Earlier environments, and servers to which it logs in. Their hosts go first if they can.
+    /// Earlier environments. Their hosts go first if they can.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) follows: Vec<usize>,
     /// Servers that must have the release first, because a secret changes.
@@ -64,8 +64,8 @@ pub(super) struct Topology {
 }
 
 impl Topology {
-    /// Lets the hosts in `later` follow those in `first`, and returns the group of these.
-    pub(super) fn add_order(&mut self, label: String, first: &[&HostName], later: &[&HostName]) -> usize {
+    /// Adds a group of hosts that others may wait for, and returns its index.
+    pub(super) fn add_group(&mut self, label: String, first: &[&HostName]) -> usize {
         let group = self.groups.len();
         self.groups.push(Group {
             role: label,
@@ -74,9 +74,6 @@ impl Topology {
 
         for &name in first {
             self.memberships.entry(name.clone()).or_default().groups.push(group);
-        }
-        for &name in later {
-            self.memberships.entry(name.clone()).or_default().follows.push(group);
         }
         group
     }

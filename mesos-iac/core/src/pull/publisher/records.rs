@@ -35,12 +35,13 @@ impl<F: Frontend> Publisher<'_, F> {
         (manifest.outline.topology, manifest.outline.survey) = (Some(definition.topology.clone()), definition.survey);
         let (sealed, attachments) = self.seal_bundles(definition, &stale, &mut manifest.tables)?;
         bundles.extend(sealed);
+        let still_waiting = find_waiting_clients(last, sightings);
         for (index, draft) in definition.drafts.iter_mut().enumerate() {
             let Some((id, &bundle)) = draft.key.map(|key| key.row_id()).zip(bundles.get(&index)) else {
                 continue;
             };
             let old = last.records.get(&draft.name).filter(|old| old.id == id);
-            if old.is_some_and(|old| old.secrets != draft.secret_marks)
+            if (old.is_some_and(|old| old.secrets != draft.secret_marks) || still_waiting.contains(&draft.name))
                 && let Some(own) =
                     (manifest.outline.topology.as_mut()).and_then(|it| it.memberships.get_mut(&draft.name))
             {
@@ -192,4 +193,15 @@ pub(super) fn compare(old: Option<&Fingerprint>, new: &Fingerprint) -> BTreeMap<
     let mut parts: BTreeMap<Mark, char> = changed.collect_tree();
     parts.extend(old.into_keys().map(|id| (id, '-')));
     parts
+}
+
+/// Returns the hosts that have not applied the new secret of the last release, so that they still need their servers.
+fn find_waiting_clients<'s>(last: &Manifest, sightings: &'s [Sighting]) -> BTreeSet<&'s HostName> {
+    let memberships = last.outline.topology.as_ref().map(|topology| &topology.memberships);
+    let waiting = sightings.iter().filter(|(target, report)| {
+        let own = memberships.and_then(|all| all.get(target.owner()));
+        own.is_some_and(|own| !own.needs.is_empty())
+            && !matches!(result_of(last, target, report.as_ref()), Some(Progress::Applied))
+    });
+    waiting.map(|(target, _)| target.owner()).collect_tree()
 }

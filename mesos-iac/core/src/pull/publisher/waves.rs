@@ -160,11 +160,12 @@ impl<'r> Census<'r> {
     fn due_hosts(&self) -> Vec<usize> {
         let Rollout { nodes, groups, .. } = self.rollout;
         let is_finished = |group: usize| self.tallies[group].waiting == 0;
+        let is_free = |groups: &[usize]| groups.iter().copied().all(is_finished);
         let mut waiting = self.waiting.clone();
-        waiting.retain(|host| nodes[*host].membership.follows.iter().copied().all(is_finished));
-        if waiting.is_empty() {
-            // Two hosts log in to each other.
-            waiting.clone_from(&self.waiting);
+        waiting.retain(|host| is_free(&nodes[*host].membership.follows));
+        // No host is free if two hosts log in to each other.
+        if waiting.iter().any(|host| is_free(&nodes[*host].membership.needs)) {
+            waiting.retain(|host| is_free(&nodes[*host].membership.needs));
         }
         let (due, mut early): (Vec<usize>, Vec<usize>) = waiting.into_iter().partition(|host| {
             let node = &nodes[*host];
@@ -347,7 +348,7 @@ pub(super) fn assign_places(nodes: &mut [Node], groups: &[Group]) {
         .for_each(|group| members[*group] += 1);
     let stage = |node: &Node| {
         (
-            node.membership.predecessors(groups).count() + node.membership.follows.len(),
+            node.membership.predecessors(groups).count() + node.membership.follows.len() + node.membership.needs.len(),
             !has_failed(node),
         )
     };

@@ -48,7 +48,7 @@ impl Simulation {
             let membership = Membership {
                 groups: roles(host),
                 turns: roles(host),
-                mirrors: Vec::new(),
+                ..Membership::default()
             };
             nodes.push(Node::new(HostName::new(&format!("h{host}")).unwrap(), membership, None));
             let healthy = |group: usize| {
