@@ -50,6 +50,7 @@ fn each_format_escapes_its_secrets() {
         "name = x\n\n[db]\npassword = a\"b\nport = 1\nssl = on\n"
     );
     assert!(ini("a\n[b]").is_err() && ini(" a").is_err() && ini("a\\").is_err());
+    assert!(ini("a#b").is_err() && ini("'a'").is_err());
 }
 
 #[test]

@@ -179,7 +179,9 @@ fn write_ini_setting((key, value): (&String, &Json)) -> Result<String> {
 
     let text = match value {
         Json::Null => return Ok(String::new()),
-        Json::String(text) => SecretForm::Ini.try_escape(text),
+        Json::String(text) => SecretForm::Line
+            .try_escape(text)
+            .filter(|text| text.trim() == text && !text.ends_with('\\')),
         Json::Bool(_) | Json::Number(_) => Some(value.to_string()),
         Json::Array(_) | Json::Object(_) => None,
     };

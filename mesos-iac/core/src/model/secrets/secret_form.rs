@@ -63,7 +63,7 @@ forms! {
         MySql,
         /// Text between double quotes in YAML or TOML. Special characters are escaped.
         Yaml,
-        /// A value in an INI file, which has no escapes: one line without surrounding spaces or a final backslash.
+        /// A value in an INI file, which has no escapes: one line without `#`, `;`, `\`, surrounding spaces or a first quote.
         Ini,
     }
 }
@@ -98,7 +98,7 @@ impl SecretForm {
             Self::ZooKeeperPassword => "text without `@`, `/`, white space or control characters",
             Self::JavaProperty => "one ASCII word without `\\`",
             Self::Json | Self::Yaml => "UTF-8 text",
-            Self::Ini => "one line without surrounding spaces or a final backslash",
+            Self::Ini => "one line without `#`, `;`, `\\`, surrounding spaces or a first quote",
             Self::Sql | Self::MySql => "UTF-8 text without NUL characters",
         }
     }
@@ -115,7 +115,10 @@ impl SecretForm {
             Self::ZooKeeperPassword => is_word() && !text.contains(['@', '/']),
             Self::JavaProperty => is_word() && text.is_ascii() && !text.contains('\\'),
             Self::Json | Self::Yaml => true,
-            Self::Ini => is_line() && text.trim() == text && !text.ends_with('\\'),
+            // Some readers of INI files take these characters for a comment, an escape or a quoted value.
+            Self::Ini => {
+                is_line() && text.trim() == text && !text.contains(['#', ';', '\\']) && !text.starts_with(['"', '\''])
+            }
             Self::Sql | Self::MySql => !text.contains('\0'),
         }
     }
