@@ -48,12 +48,22 @@ struct Tls;
 #[defaults(Cache::MEMORY_MIB = 512, Cache::LISTEN = "127.0.0.1:11211")]
 pub(crate) struct SessionCache;
 
+#[derive(Role, Clone)]
+#[role(name = "tuned-cache")]
+#[defaults(Cache::OPTIONS += ("b", "2"), Cache::OPTIONS += ("c", "3"))]
+struct TunedCache;
+
 pub(crate) fn cluster() -> Result<Cluster> {
     Cluster::new("reuse")
         .role(SessionCache)
         .environment(attributes_of("staging"))
         .environment(attributes_of("production").set(Cache::MEMORY_MIB, 2048))
         .hosts(host("test").environment("staging"))
-        .hosts(host("live").environment("production"))
+        .hosts(
+            host("live")
+                .environment("production")
+                .role(TunedCache)
+                .set_entry(Cache::OPTIONS, "c", "4"),
+        )
         .build()
 }

@@ -43,7 +43,7 @@ fn disagreement_is_an_error_until_it_is_settled() {
     let rivals = |size| host("a").role(SessionCache).role(PageCache(size));
     assert_rejected(
         rivals(128),
-        "two defaults: 512 from role session-cache, and 128 from role page-cache",
+        "two defaults: 128 from role page-cache, and 512 from role session-cache",
     );
 
     assert_eq!(memory(one(rivals(512)).build()), [512]);
@@ -85,6 +85,8 @@ fn explain_names_roles_and_their_reads() {
     let lab = Lab::of_cluster("reuse");
     let outputs = [
         "live reuse.memory",
+        "live reuse.options",
+        "live role=tuned-cache",
         "test role=session-cache",
         "test role=reused-cache",
         "test role=session-cache --format json",

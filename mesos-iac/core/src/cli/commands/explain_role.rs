@@ -6,6 +6,7 @@ use super::explain_variable::shorten;
 use crate::cli::error::CliError;
 use crate::cli::session::Session;
 use crate::collect::CollectTree as _;
+use crate::model::attributes::role_defaults::RoleDefault;
 use crate::model::{AttributeSpec, RoleOrigin, RoleRegistration, is_role_named, short_role_name};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,9 @@ struct RolePage<'s> {
     summary: String,
     reads: Vec<ReadAttribute<'s>>,
     defaults: BTreeMap<&'s str, String>,
+    /// The lists and maps among `defaults` to which the role only adds.
+    #[serde(skip)]
+    extended: BTreeSet<&'s str>,
     includes: Vec<&'s str>,
     declares: BTreeSet<String>,
     left_out: Vec<String>,
@@ -68,6 +72,11 @@ impl<'s> RolePage<'s> {
 
         let defaults = session.cluster.role_defaults();
         let defaults = defaults.get(&host).into_iter().flatten().filter(|it| it.role == role);
+        let defaults: Vec<_> = defaults.rev().collect();
+        let join_parts = |parts: &[&RoleDefault]| {
+            let values: Vec<String> = parts.iter().map(|it| it.value.to_string()).collect();
+            (parts[0].attribute, values.join(", "))
+        };
         let left_out = compiled
             .provenance
             .left_out
@@ -88,7 +97,15 @@ impl<'s> RolePage<'s> {
                 .into_iter()
                 .map(|name| ReadAttribute::new(session, host, name))
                 .collect(),
-            defaults: defaults.map(|it| (it.attribute, it.value.to_string())).collect_tree(),
+            defaults: defaults
+                .chunk_by(|one, next| one.attribute == next.attribute)
+                .map(join_parts)
+                .collect_tree(),
+            extended: defaults
+                .iter()
+                .filter(|it| it.value.is_entry())
+                .map(|it| it.attribute)
+                .collect_tree(),
             includes: contents
                 .iter()
                 .flat_map(|it| &it.includes)
@@ -117,7 +134,10 @@ impl<'s> RolePage<'s> {
                 "defaults",
                 self.defaults
                     .iter()
-                    .map(|(name, value)| format!("{name} = {}", shorten(value)))
+                    .map(|(name, value)| {
+                        let operator = if self.extended.contains(name) { "+=" } else { "=" };
+                        format!("{name} {operator} {}", shorten(value))
+                    })
                     .collect(),
             ),
             ("includes", self.includes.iter().map(ToString::to_string).collect()),

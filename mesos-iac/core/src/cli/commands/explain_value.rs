@@ -134,7 +134,7 @@ pub(super) fn effective_value(values: &[ScopedValue]) -> Option<String> {
         match (&mut whole, part) {
             (Value::Object(map), Value::Object(entries)) => map.extend(entries),
             (Value::Array(list), Value::Array(items)) if !items.iter().all(|it| list.contains(it)) => {
-                list.extend(items)
+                list.extend(items);
             }
             _ => {}
         }

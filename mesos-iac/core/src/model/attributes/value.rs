@@ -100,12 +100,10 @@ impl<T: AttributeValue> AttributeValue for BTreeMap<String, T> {
     }
 
     fn take_entries(&mut self, default: Option<Self>) -> Vec<(String, Value, bool)> {
-        let mut kept = default.unwrap_or_default();
-        kept.retain(|name, _| self.contains_key(name));
-
-        let entries = std::mem::replace(self, kept).into_iter();
+        let default = default.unwrap_or_default();
+        let entries = std::mem::take(self).into_iter();
         let describe = |(name, value): (String, T)| {
-            let is_default = self.get(&name) == Some(&value);
+            let is_default = default.get(&name) == Some(&value);
             (name.clone(), Value::entry(name, value), is_default)
         };
         entries.map(describe).collect()

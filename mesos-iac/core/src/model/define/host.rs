@@ -779,6 +779,14 @@ impl Hosts {
         self.with_settings(settings)
     }
 
+    /// Appends an item to a list for each host; see [`Host::add_item`].
+    #[track_caller]
+    pub fn add_item<T: AttributeValue>(self, key: Key<Vec<T>>, item: impl IntoValue<T>) -> Self {
+        let mut settings = AttributeSettings::default();
+        settings.add_item(key, item, Location::caller());
+        self.with_settings(settings)
+    }
+
     fn with_settings(mut self, mut settings: AttributeSettings) -> Self {
         self.problems.extend(std::mem::take(&mut settings.problems));
         for host in &mut self.hosts {

@@ -108,6 +108,12 @@ impl Pool {
         Self(self.0.set_entry(key, name, value))
     }
 
+    /// Appends an item to a list; see [`Host::add_item`].
+    #[track_caller]
+    pub fn add_item<T: AttributeValue>(self, key: Key<Vec<T>>, item: impl IntoValue<T>) -> Self {
+        Self(self.0.add_item(key, item))
+    }
+
     /// Keeps items of the members out of the report of `unmanaged`; see [`Host::ignore`].
     pub fn ignore(self, items: super::ignore::ItemPattern, reason: impl Into<String>) -> Self {
         Self(self.0.ignore(items, reason))
