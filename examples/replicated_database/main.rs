@@ -71,6 +71,10 @@ impl Declares for ShopDatabase {
     }
 }
 
+/// Builds the cluster.
+///
+/// # Errors
+/// The definition is invalid.
 pub fn cluster() -> Result<Cluster> {
     let production = hosts("db-[1-3]").addrs(["192.0.2.1", "192.0.2.2", "192.0.2.3"]);
     Cluster::new("replicated-database")

@@ -56,7 +56,10 @@ fn find_leader<'h, 'b>(members: &[&'h Host<'b>]) -> &'h Host<'b> {
 #[track_caller]
 fn assert_replicated(client: &Host<'_>, members: &[&Host<'_>]) -> usize {
     let streams = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'";
-    assert_eq!(query(find_leader(members), "postgres", streams).trim(), "2");
+    // A replica needs a few seconds to follow a new leader.
+    eventually("two replicas", TIME_LIMIT, || {
+        query(find_leader(members), "postgres", streams).trim() == "2"
+    });
 
     let read = || client.sh("touch /run/committed && cat /run/committed");
     let before = read().len();

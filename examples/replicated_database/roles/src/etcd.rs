@@ -37,20 +37,22 @@ impl Declares for Etcd {
         let endpoints: Vec<String> = members.iter().map(|member| member.clients.to_string()).collect();
         let exists = success_of(["etcdctl", "--endpoints", &endpoints.join(","), "member", "list"]);
         let exists = cx.observe(exists.named("etcd answers").after(programs))?;
-        let peers: Vec<String> = members
-            .iter()
-            .map(|it| format!("{}=http://{}", it.name, it.peers))
-            .collect();
         let first_start = |state| {
-            let settings = json!({ "ETCD_INITIAL_CLUSTER": peers.join(","), "ETCD_INITIAL_CLUSTER_STATE": state });
+            let settings = json!({ "ETCD_INITIAL_CLUSTER_STATE": state });
             file(FIRST_START).ini(settings).only_if_missing()
         };
         cx.when_observed(&exists, |cx| cx.add(first_start("existing")));
         cx.when_observed(!&exists, |cx| cx.add(first_start("new")));
 
-        let (clients, peers) = (SocketAddr::new(ip, 2379), SocketAddr::new(ip, 2380));
+        let all: Vec<String> = members
+            .iter()
+            .map(|it| format!("{}=http://{}", it.name, it.peers))
+            .collect();
+        let clients = SocketAddr::new(ip, 2379);
+        let peers = SocketAddr::new(ip, 2380);
         let settings = json!({
             "ETCD_NAME": cx.name().as_str(),
+            "ETCD_INITIAL_CLUSTER": all.join(","),
             "ETCD_ADVERTISE_CLIENT_URLS": format!("http://{clients}"),
             "ETCD_LISTEN_CLIENT_URLS": format!("http://{clients},http://127.0.0.1:2379"),
             "ETCD_INITIAL_ADVERTISE_PEER_URLS": format!("http://{peers}"),

@@ -17,7 +17,7 @@ pub(crate) fn shorten_new_hosts(comparison: &mut Comparison, new: &StoredDefinit
         return;
     }
 
-    let roles_of = |host: &'_ CompiledHost| Vec::from_iter(host.catalog.roles.keys().cloned());
+    let roles_of = |host: &'_ CompiledHost| host.catalog.roles.keys().cloned().collect::<Vec<_>>();
     let (mut added, mut models) = (HashMap::new(), HashMap::<_, BTreeMap<_, _>>::new());
     for host in &compiled.hosts {
         if new_hosts.contains(host.name()) {

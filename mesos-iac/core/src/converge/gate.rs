@@ -121,10 +121,16 @@ impl<'c> TurnGate<'c> {
                     .iter()
                     .any(|role| self.updates[*role].after.contains(&self.updates[*other].role))
             };
+            // The repair of an open turn may restart a service that none of its deferred resources reveals.
+            let shares_open_turn = |other: &usize| {
+                let services = &self.updates[*other].services;
+                let shares_service = |role: &usize| self.updates[*role].services.iter().any(|it| services.contains(it));
+                status[*other].is_open && roles.iter().any(shares_service)
+            };
             let needed = foreign
                 .flat_map(|entry| self.owning_roles(entry))
                 .copied()
-                .chain((0..status.len()).filter(precedes));
+                .chain((0..status.len()).filter(|other| precedes(other) || shares_open_turn(other)));
             let Some(missing) = needed.filter(is_pending).find(|role| !roles.contains(role)) else {
                 let is_partial = work
                     .iter()

@@ -12,7 +12,7 @@ use crate::model::run::turns::{Candidacy, DenialReason, LeaderResult, LeaderTask
 use crate::model::run::updates::RoleUpdate;
 use crate::model::{Catalog, Check, Effect, Entry, Error, SystemError, ValueReader};
 use crate::system::PlanningSystem;
-use crate::words::{ResourceId, SecretText};
+use crate::words::{HostName, ResourceId, SecretText};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
@@ -92,7 +92,7 @@ impl<'c> Run<'c, '_> {
             let (role, moment) = match reader.leader_query() {
                 Some(query) => (updates.iter().position(|it| it.role == query.role), query.moment),
                 None => (
-                    updates.iter().position(|it| self.may_tell_leader(entry, it)),
+                    updates.iter().position(|it| self.may_detect_leader(entry, it)),
                     Moment::Observation,
                 ),
             };
@@ -116,7 +116,7 @@ impl<'c> Run<'c, '_> {
 
     /// Returns whether a condition depends on a value from a service with a leader, and no update needs its result.
     /// Right after its own turn, each host could find that another one leads.
-    fn may_tell_leader(&self, reader: &'c Entry, update: &RoleUpdate) -> bool {
+    fn may_detect_leader(&self, reader: &'c Entry, update: &RoleUpdate) -> bool {
         let catalog = self.values.catalog;
         let is_service_of = |update: &RoleUpdate, entry: &Entry| update.services.iter().any(|(id, _)| *id == entry.id);
         if update.rules.leader_check.is_none()
@@ -171,8 +171,8 @@ impl<'c> Run<'c, '_> {
         own
     }
 
-    pub(super) fn answer_election(&mut self, task: LeaderTask, pauses: bool) {
-        if pauses {
+    pub(super) fn answer_election(&mut self, task: LeaderTask, is_retry: bool) {
+        if is_retry {
             self.set_phase(&format!("waiting for a leader of {}", self.turns.role_name(task.role)));
             self.sleep(ELECTION_PAUSE);
         }
@@ -186,8 +186,8 @@ impl<'c> Run<'c, '_> {
         };
     }
 
-    /// Starts the work, unless the leader has moved since the election.
-    pub(super) fn lead(&mut self, task: LeaderTask) {
+    /// Starts the work, unless the leader has moved since the election. `missing` is a host that the run leaves out.
+    pub(super) fn lead(&mut self, task: LeaderTask, missing: Option<&HostName>) {
         self.answer_election(task, false);
         if self.turns.status.leader.candidacy == Candidacy::No {
             return;
@@ -195,13 +195,42 @@ impl<'c> Run<'c, '_> {
 
         let mut work = Vec::new();
         for (index, question) in self.take_questions(task) {
+            // The missing host would trigger the work again. As a new member, it would not start.
+            let needs_all = |entry: &Entry| task.moment == Moment::Membership || !entry.refresh_on.is_empty();
+            let refusal = missing.and_then(|host| Some((host, self.find_undone(&question, needs_all)?)));
+            let leads = match refusal {
+                Some((host, id)) => Err(format!("{id} needs a run that also reaches and selects {host}")),
+                None => Ok(true),
+            };
+
             if task.moment.is_before_update() {
                 self.detach_from_update(&question);
             }
-            self.conclude_question(index, question.reader, Ok(true));
+            self.conclude_question(index, question.reader, leads);
             work.extend(question.work);
         }
         self.turns.leader.leading = Some(work);
+    }
+
+    /// Fails a change of members that no scheduler has given to this host, because all members would make it. Returns
+    /// whether it did so.
+    pub(super) fn reject_unscheduled_members(&mut self, index: usize, entry: &'c Entry) -> bool {
+        let catalog = self.values.catalog;
+        let changes_members = |reader: &Entry| {
+            let query = reader.as_kind::<ValueReader>().and_then(ValueReader::leader_query);
+            query.is_some_and(|query| query.moment == Moment::Membership)
+                && find_guarded(catalog, reader)
+                    .iter()
+                    .any(|(guarded, _)| *guarded == index)
+        };
+        let is_rejected = entry.depends_on_observed_values()
+            && !self.turns.leader.is_leading()
+            && catalog.entries.iter().any(changes_members);
+        if is_rejected {
+            let reason = "members change only in a rolling update; run `apply` without `--no-rolling`";
+            self.finish_resource(index, entry, Outcome::Failed(reason.to_owned()), Duration::ZERO);
+        }
+        is_rejected
     }
 
     /// Lets work go ahead of the role's pending restarts and upgrades. It still waits for a file that it depends on.
@@ -230,7 +259,7 @@ impl<'c> Run<'c, '_> {
         for &(index, entry) in &work {
             if !self.schedule.is_finished(index) {
                 // By the time that it could run, another host may lead.
-                let reason = "it needs a file, a program or a value that comes only later in the run; declare that in the \
+                let reason = "this work needs a file, a program or a value that comes only later in the run; declare that in the \
                               same block, or move the work after the update";
                 self.turns.gate.deferred.remove(&index);
                 self.conclude(index, entry, Outcome::Failed(reason.to_owned()));
@@ -251,7 +280,7 @@ impl<'c> Run<'c, '_> {
                 LeaderResult::Done => self.conclude_question(index, reader, Ok(false)),
                 LeaderResult::Failed(reason) => self.conclude_question(index, reader, Err(reason.clone())),
                 LeaderResult::Unselected(leader) => {
-                    let Some(id) = self.find_undone(&question) else {
+                    let Some(id) = self.find_undone(&question, |_| true) else {
                         self.conclude_question(index, reader, Ok(false));
                         continue;
                     };
@@ -267,7 +296,7 @@ impl<'c> Run<'c, '_> {
     }
 
     /// Returns work that is still to do, as far as a host that follows can tell.
-    fn find_undone(&self, question: &Question<'c>) -> Option<&'c ResourceId> {
+    fn find_undone(&self, question: &Question<'c>, counts: impl Fn(&Entry) -> bool) -> Option<&'c ResourceId> {
         let is_undone = |entry: &&Entry| {
             let checked = || check(entry, &PlanningSystem(self.system), &self.context(entry), false).result;
             let is_done = || matches!(checked(), Ok(Check::NoChange));
@@ -277,7 +306,8 @@ impl<'c> Run<'c, '_> {
                 || !entry.is_anchor() && entry.resource.behavior().step().is_none() && !is_done()
         };
         let mut work = question.work.iter().map(|(_, entry)| *entry);
-        work.find(is_undone).map(|entry| &entry.id)
+        work.find(|entry| counts(entry) && is_undone(entry))
+            .map(|entry| &entry.id)
     }
 
     /// Leaves the work that still waits to a later run. Returns whether there was any.

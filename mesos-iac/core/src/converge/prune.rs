@@ -349,7 +349,7 @@ impl Run<'_, '_> {
 
     /// Removes the files that a failed turn may have added to an unhealthy role, even without `--prune`. The previous
     /// definition could not repair the role otherwise.
-    pub(super) fn prune_remains_of_turn(&mut self, catalog: &Catalog, update: &RoleUpdate) {
+    pub(super) fn prune_remnants_of_turn(&mut self, catalog: &Catalog, update: &RoleUpdate) {
         let all = self.store.ledger().prunable_orphans(catalog);
         if !self.part.covers_orphans() || !self.store.ledger().damage.is_none() {
             return;
@@ -357,9 +357,9 @@ impl Run<'_, '_> {
 
         let removals = Removals::new(catalog, &all, self.store.relations(), self.system);
         let is_watched = |orphan: &&Orphan| is_remnant_of(update, &orphan.id, &removals.watchers_of(&orphan.id));
-        let remains: Vec<Orphan> = all.iter().filter(is_watched).cloned().collect();
-        if !remains.is_empty() {
-            self.prune_orphans(catalog, &remains);
+        let remnants: Vec<Orphan> = all.iter().filter(is_watched).cloned().collect();
+        if !remnants.is_empty() {
+            self.prune_orphans(catalog, &remnants);
         }
     }
 

@@ -50,15 +50,15 @@ impl<'c> Run<'c, '_> {
             return false;
         };
         exchange.request_values_of(&id.host);
-        self.logins_of_servers.waiting.push((index, entry, id.clone()));
+        self.awaited_servers.waiting.push((index, entry, id.clone()));
         true
     }
 
     /// Takes up the resources whose server has answered.
     pub(super) fn receive_logins(&mut self) {
-        for (index, entry, id) in std::mem::take(&mut self.logins_of_servers.waiting) {
+        for (index, entry, id) in std::mem::take(&mut self.awaited_servers.waiting) {
             match self.exchange.value(&id) {
-                None => self.logins_of_servers.waiting.push((index, entry, id)),
+                None => self.awaited_servers.waiting.push((index, entry, id)),
                 Some(Reading::Value(_) | Reading::Unknown) => self.schedule.requeue(index),
                 Some(Reading::AfterApply) => self.keep_old_secret(index, entry, &id, "it is not applied"),
                 Some(Reading::Failed(reason)) => self.keep_old_secret(index, entry, &id, &reason),
@@ -67,7 +67,7 @@ impl<'c> Run<'c, '_> {
     }
 
     pub(super) fn abandon_awaited_logins(&mut self, error: &WaitError) {
-        for (index, entry, id) in std::mem::take(&mut self.logins_of_servers.waiting) {
+        for (index, entry, id) in std::mem::take(&mut self.awaited_servers.waiting) {
             match error {
                 WaitError::Stopped => self.finish_resource(index, entry, Outcome::NotReached, Duration::ZERO),
                 _ => self.keep_old_secret(index, entry, &id, &error.to_string()),
@@ -77,21 +77,27 @@ impl<'c> Run<'c, '_> {
 
     fn keep_old_secret(&mut self, index: usize, entry: &'c Entry, id: &ValueId, reason: &str) {
         let message = format!(
-            "it keeps its old secret, because {} may not accept the {}: {reason}",
+            "the old secret stays, because {} may not accept the {}: {reason}",
             id.host, id.key
         );
         self.finish_resource(index, entry, Outcome::Failed(message), Duration::ZERO);
     }
 
-    /// Tells the clients of each secret whose resources have finished whether the secret is in force.
+    /// Publishes whether a secret is in force, once its resources have finished.
     pub(super) fn announce_logins(&mut self) {
         let (exchange, catalog) = (self.exchange, self.values.catalog);
-        for (key, ids) in exchange
-            .extras()
-            .logins
-            .iter()
-            .filter(|_| !exchange.extras().is_supporting)
-        {
+        for (key, ids) in &exchange.extras().logins {
+            if exchange.extras().is_supporting {
+                // Only the resources that the run cannot check are listed.
+                if let Some(id) = ids.first()
+                    && self.awaited_servers.announced.insert(key.clone())
+                {
+                    let reason = format!("cannot check {id}, which has other secrets too; add the host to `--limit`");
+                    exchange.publish(key, Reading::Failed(reason));
+                }
+                continue;
+            }
+
             let entries = || {
                 catalog
                     .entries
@@ -99,7 +105,7 @@ impl<'c> Run<'c, '_> {
                     .enumerate()
                     .filter(|(_, entry)| ids.contains(&entry.id))
             };
-            if self.logins_of_servers.announced.contains(key)
+            if self.awaited_servers.announced.contains(key)
                 || !entries().all(|(index, _)| self.schedule.is_finished(index))
             {
                 continue;
@@ -111,7 +117,7 @@ impl<'c> Run<'c, '_> {
                 None => Reading::Value(SecretText::new(Vec::new())),
             };
             exchange.publish(key, reading);
-            self.logins_of_servers.announced.insert(key.clone());
+            self.awaited_servers.announced.insert(key.clone());
         }
     }
 

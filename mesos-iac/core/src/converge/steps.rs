@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
 /// Time for which steps wait before the turns of a rolling update may start. Shorter waits don't affect the order.
-const PATIENCE: Duration = Duration::from_secs(5);
+const LONG_WAIT: Duration = Duration::from_secs(5);
 
 /// Longest time for which a host leaves its steps to the scheduler.
-const LONGEST_BREAK: Duration = Duration::from_secs(1);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An unfinished step, such as a wait or a reboot, whose dependencies have finished.
 pub(super) struct PendingStep<'c> {
@@ -87,19 +87,20 @@ impl<'c> Run<'c, '_> {
 
     /// Returns whether the host has only waited for a while, and may wait for the turn of another host.
     pub(super) fn may_let_turns_start(&self) -> bool {
-        let is_patient = |pending: &PendingStep<'_>| pending.has_waited() && pending.elapsed() >= PATIENCE;
+        let has_waited_long = |pending: &PendingStep<'_>| pending.has_waited() && pending.elapsed() >= LONG_WAIT;
         self.turns.is_active
             && !self.exchange.extras().is_pulled
             && self.turns.gate.granted.is_empty()
             && !self.turns.leader.is_leading()
-            && self.steps.iter().all(is_patient)
+            && self.steps.iter().all(has_waited_long)
     }
 
     /// Counts as waiting until the next attempt at a step, and answers the scheduler meanwhile.
     pub(super) fn let_turns_start(&mut self, catalog: &'c Catalog) {
         if !self.advance_turns(catalog) && self.turns.is_active {
             let pauses = self.steps.iter().map(PendingStep::remaining_pause);
-            self.exchange.wait_at_most(pauses.fold(LONGEST_BREAK, Duration::min));
+            self.exchange
+                .wait_at_most(pauses.fold(MAX_POLL_INTERVAL, Duration::min));
         }
     }
 

@@ -44,6 +44,8 @@ pub(super) struct Turns<'c> {
     partial_roles: BTreeSet<usize>,
     /// Roles whose turn an earlier run left open.
     continued_roles: BTreeSet<usize>,
+    /// Wrappers that have no part in the current turn, and were healthy at its start.
+    healthy_wrappers: Vec<usize>,
     /// Roles whose preconditions have been checked.
     inspected: BTreeSet<usize>,
     /// Roles that get no further turn in this run, each with the outcome that was reported for it.
@@ -274,7 +276,7 @@ impl<'c> Run<'c, '_> {
         }
         self.turns.status.is_partial = request
             .as_ref()
-            .is_some_and(|request| request.is_partial || self.logins_of_servers.has_waiting());
+            .is_some_and(|request| request.is_partial || self.awaited_servers.has_waiting());
         self.turns.status.leader.tasks = self.open_leader_tasks();
         self.turns.status.requested = request.into_iter().flat_map(|request| request.roles).collect();
         self.exchange.send_turn_status(self.turns.status.clone());
@@ -327,8 +329,8 @@ impl<'c> Run<'c, '_> {
                     self.abandon_role(role, outcome.clone());
                 }
             }
-            TurnReply::Elect { task, pauses } => self.answer_election(task, pauses),
-            TurnReply::Lead(task) => self.lead(task),
+            TurnReply::Elect { task, is_retry } => self.answer_election(task, is_retry),
+            TurnReply::Lead { task, missing } => self.lead(task, missing.as_ref()),
             TurnReply::Follow(task, result) => self.follow(task, &result),
             TurnReply::Poll => {}
             TurnReply::Finish => {
@@ -373,6 +375,11 @@ impl<'c> Run<'c, '_> {
         let has_work =
             roles.iter().any(|role| self.turns.gate.has_deferred_resources(*role)) || self.prune_needs_turn(catalog);
         let updates = self.turns.updates;
+        let is_wrapper = |other: &usize| {
+            let wraps = |role: &usize| updates[*role].wrappers.contains(&updates[*other].role);
+            !roles.contains(other) && roles.iter().any(wraps) && self.inspector(*other).run_health_checks().is_ok()
+        };
+        self.turns.healthy_wrappers = (0..updates.len()).filter(is_wrapper).collect();
         let mut preparations = roles
             .iter()
             .filter(|_| has_work)
@@ -393,7 +400,7 @@ impl<'c> Run<'c, '_> {
         self.turns.gate.grant(roles.iter().copied().collect_tree());
         for role in roles {
             if self.turns.continued_roles.contains(&role) && self.turns.status.roles[role].health != Health::Healthy {
-                self.prune_remains_of_turn(catalog, &updates[role]);
+                self.prune_remnants_of_turn(catalog, &updates[role]);
             }
         }
         // Some resources were deferred until this turn. Queue them to be checked again, because the host may have
@@ -438,7 +445,7 @@ impl<'c> Run<'c, '_> {
 
     pub(super) fn close_turn_if_healthy(&mut self, roles: &[usize], catalog: &Catalog) -> Result<()> {
         let updates = self.turns.updates;
-        self.await_lasting_health(roles)?;
+        self.await_lasting_health(&[roles, &self.turns.healthy_wrappers].concat())?;
         if roles.iter().any(|role| !updates[*role].rules.after_turn.is_empty()) {
             self.test_store_before_return()?;
         }

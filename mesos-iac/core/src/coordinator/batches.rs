@@ -463,7 +463,7 @@ impl UpdateState {
         .unwrap_or_default()
     }
 
-    /// Returns whether a host polls that the order of the candidates depends on. A new host is none.
+    /// Returns whether the next batch must wait for a host that polls. New hosts do not affect the order of the candidates.
     fn has_polling_member(&self, candidates: &[usize]) -> bool {
         let is_partial = candidates.iter().any(|host| self.hosts[*host].status.is_partial);
         let mut pollers = self.polling_hosts().map(|host| &self.hosts[host].status);

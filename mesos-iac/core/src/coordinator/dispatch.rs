@@ -79,7 +79,7 @@ pub(crate) struct Coordinator {
     /// Hosts with the status `Held`, each with the mirror servers that it waits for.
     held: BTreeMap<usize, BTreeSet<usize>>,
     /// Hosts on standby that no rolling update needs, and that start only if another host asks for them.
-    pub(super) only_on_request: BTreeSet<usize>,
+    pub(super) standby_servers: BTreeSet<usize>,
     values: ValueRelay,
     turns: TurnScheduler,
     outbox: Outbox,
@@ -104,7 +104,7 @@ impl Coordinator {
             woken: VecDeque::new(),
             queue: (0..members.len()).collect(),
             held: BTreeMap::new(),
-            only_on_request: BTreeSet::new(),
+            standby_servers: BTreeSet::new(),
             values: ValueRelay::default(),
             turns: TurnScheduler::default(),
             outbox: Outbox::default(),
@@ -248,7 +248,7 @@ impl Coordinator {
 
     fn start_needed_standby_hosts(&mut self) {
         for host in self.standby_hosts() {
-            if !self.only_on_request.contains(&host) && self.turns.needs_host(&self.members[host].name) {
+            if !self.standby_servers.contains(&host) && self.turns.needs_host(&self.members[host].name) {
                 self.set_status(host, Status::Queued);
                 self.queue.push_back(host);
             }

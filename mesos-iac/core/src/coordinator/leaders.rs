@@ -23,7 +23,7 @@ pub(super) struct Election {
     work: LeaderWork,
     /// Number of times that the hosts were asked. They wait a second before each repetition.
     rounds: u64,
-    /// The host that was told to do the work, with its resources.
+    /// The host that has the work, with its resources.
     leader: Option<(Member, BTreeSet<ResourceId>)>,
 }
 
@@ -49,8 +49,9 @@ impl UpdateState {
         let group = &self.groups[work.group];
         let mut earlier = group.predecessors.iter().map(|index| &self.groups[*index]);
         let is_over = !self.has_pending_member(group) && !earlier.any(|group| self.has_pending_member(group));
+        let is_idle = is_idle && self.polling_hosts().next().is_none();
         if !work.moment.is_before_update() {
-            return is_over || is_idle && self.polling_hosts().next().is_none();
+            return is_over || is_idle;
         }
 
         // A cluster without a leader gets its installation or its repair first.
@@ -148,11 +149,12 @@ impl Election {
         Some(LeaderResult::Postponed(reason))
     }
 
+    /// Asks all hosts whether they lead. Returns `None`, because no result is known yet.
     fn ask(&mut self, state: &UpdateState, outbox: &mut Outbox) -> Option<LeaderResult> {
-        let pauses = self.rounds > 0;
+        let is_retry = self.rounds > 0;
         for &member in &state.groups[self.work.group].members {
             let task = self.task_of(member);
-            state.send(member.host, TurnReply::Elect { task, pauses }, outbox);
+            state.send(member.host, TurnReply::Elect { task, is_retry }, outbox);
         }
         self.rounds += 1;
         None
@@ -160,7 +162,8 @@ impl Election {
 
     /// Gives the work to the host that the answers select, or asks again. Returns a result if no host gets the work.
     fn elect(&mut self, state: &UpdateState, outbox: &mut Outbox) -> Option<LeaderResult> {
-        let (group, moment) = (&state.groups[self.work.group], self.work.moment);
+        let group = &state.groups[self.work.group];
+        let moment = self.work.moment;
         let answering = |candidacy| {
             let has_answer = |member: &Member| {
                 let host = &state.hosts[member.host];
@@ -212,7 +215,13 @@ impl Election {
             ))),
             Some(resources) => {
                 self.leader = Some((leader, resources.clone()));
-                state.send(leader.host, TurnReply::Lead(self.task_of(leader)), outbox);
+                let mut hosts = group.members.iter().map(|member| &state.hosts[member.host]);
+                let missing = hosts.find(|host| !host.is_selected || !host.is_present);
+                let reply = TurnReply::Lead {
+                    task: self.task_of(leader),
+                    missing: missing.map(|host| host.name.clone()),
+                };
+                state.send(leader.host, reply, outbox);
                 None
             }
         }

@@ -21,13 +21,12 @@ impl Roster<'_> {
                 servers.entry(secret).or_default().push((host, resources));
             }
         }
+        if servers.is_empty() {
+            return;
+        }
 
         let mut asked = BTreeMap::new();
-        for (client, participant) in selected
-            .iter()
-            .zip(&mut self.participants)
-            .filter(|_| !servers.is_empty())
-        {
+        for (client, participant) in selected.iter().zip(&mut self.participants) {
             let secrets: BTreeSet<_> = client
                 .catalog
                 .resources()
@@ -74,12 +73,16 @@ impl Roster<'_> {
             return;
         }
         // The run must not need a secret that the clients lack, so it cannot check a resource that has another one.
-        let is_checkable =
-            |entry: &&Entry| entry.stored_secrets().iter().eq([secret]) && !entry.depends_on_observed_values();
         let entries = resources.iter().filter_map(|id| host.catalog.entry(id));
-        let verification = ValueReader::verifying(&key, &entries.filter(is_checkable).collect::<Vec<_>>());
-        catalog.to_mut().entries.extend(verification);
-        extras.logins.insert(key, BTreeSet::new());
+        let entries = entries.filter(|entry| entry.stored_secrets().contains(secret));
+        let (checkable, others): (Vec<_>, Vec<_>) = entries.partition(|entry| entry.stored_secrets().len() == 1);
+        if others.is_empty() {
+            let verification = ValueReader::verifying(&key, &checkable);
+            catalog.to_mut().entries.extend(verification);
+        }
+        extras
+            .logins
+            .insert(key, others.iter().map(|entry| entry.id.clone()).collect_tree());
     }
 }
 

@@ -11,7 +11,7 @@ use crate::compile::{Compiled, CompiledHost};
 use crate::model::run::exchange::{Phase, RunExtras, ValueId};
 use crate::model::run::updates::HostUpdates;
 use crate::model::{Catalog, CatalogPart, Ledger};
-use crate::words::HostName;
+use crate::words::{HostName, ResourceId};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -303,7 +303,7 @@ impl<'c> Roster<'c> {
             if extras.is_supporting && is_optional && (extras.turns.is_some() || !extras.logins.is_empty()) {
                 coordinator.put_on_standby(host);
                 coordinator
-                    .only_on_request
+                    .standby_servers
                     .extend(extras.turns.is_none().then_some(host));
             }
         }
@@ -323,14 +323,17 @@ fn add_triggers_to_updates(updates: &mut HostUpdates, catalog: &Catalog) {
         .collect_tree();
     for role in &mut updates.roles {
         // A trigger has triggers of its own, such as the source file of a command that generates a configuration.
-        let mut count = 0;
-        while std::mem::replace(&mut count, role.resources.len()) < role.resources.len() {
+        loop {
             let own = catalog
                 .entries
                 .iter()
                 .filter(|entry| role.resources.contains(&entry.id));
             let triggers = own.flat_map(|entry| &entry.refresh_on).map(|trigger| &trigger.on);
-            let foreign: Vec<_> = triggers.filter(|id| !rolling.contains(*id)).cloned().collect();
+            let is_foreign = |id: &&ResourceId| !rolling.contains(*id) && !role.resources.contains(*id);
+            let foreign: Vec<_> = triggers.filter(is_foreign).cloned().collect();
+            if foreign.is_empty() {
+                break;
+            }
             role.resources.extend(foreign);
         }
     }

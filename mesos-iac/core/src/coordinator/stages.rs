@@ -42,21 +42,35 @@ pub(crate) struct Stage<'c> {
 
 impl<'c> Stages<'c> {
     pub(crate) fn new(cluster: &'c Cluster, selected: &[&'c CompiledHost], mode: Mode, settings: RunSettings) -> Self {
-        let hosts = cluster
-            .hosts()
-            .iter()
-            .filter(|_| mode == Mode::Apply && !settings.is_deployment);
+        let is_ordered = mode == Mode::Apply && !settings.is_deployment;
+        let hosts = if is_ordered { cluster.hosts() } else { &[] };
         let environments: BTreeMap<_, _> = hosts
+            .iter()
             .filter_map(|host| Some((host.name(), host.environment_name()?)))
             .collect_tree();
         let depth_of = |host: &HostName| Some(cluster.environments_before(environments.get(host)?).len());
 
+        let mut servers = BTreeMap::new();
+        for host in selected {
+            if let Some(depth) = depth_of(host.name()).filter(|depth| *depth > 0) {
+                for secret in host.accepted_secrets().into_keys() {
+                    let latest = servers.entry(secret).or_insert(depth);
+                    *latest = depth.max(*latest);
+                }
+            }
+        }
+
         let mut waiting = BTreeMap::<_, Vec<_>>::new();
         for host in selected {
-            // Staging may need a shared host, so that goes first, unless it needs a value from a later stage.
+            // Staging may need a shared host, so that goes first, unless it needs a value or a login of a later stage.
             let latest_source = || {
                 let imports = host.catalog.imported_values();
-                imports.iter().filter_map(|value| depth_of(&value.host)).max()
+                let sources = imports.iter().filter_map(|value| depth_of(&value.host));
+                let logins = servers.iter().filter(|(secret, _)| {
+                    let mut resources = host.catalog.resources();
+                    resources.any(|entry| entry.stored_secrets().contains(*secret))
+                });
+                sources.chain(logins.map(|(_, depth)| *depth)).max()
             };
             waiting
                 .entry(depth_of(host.name()).or_else(latest_source).unwrap_or(0))
@@ -86,7 +100,8 @@ impl<'c> Stages<'c> {
             *batches = batches.saturating_sub(started);
         }
 
-        let (mut hosts, mut blocked) = (Vec::new(), Vec::new());
+        let mut hosts = Vec::new();
+        let mut blocked = Vec::new();
         for host in all {
             let own = self.environments.get(host.name());
             let mut earlier = own.into_iter().flat_map(|own| self.cluster.environments_before(own));

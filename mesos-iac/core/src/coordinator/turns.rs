@@ -61,6 +61,8 @@ pub(crate) struct TurnScheduler {
     /// Hosts that have not finished their plans. Empty unless the run is a plan.
     planning: BTreeSet<usize>,
     election: Option<Election>,
+    /// The stage and the environment of each host that waits for another environment, by host index.
+    later_hosts: BTreeMap<usize, (usize, String)>,
 }
 
 impl TurnScheduler {
@@ -87,6 +89,15 @@ impl TurnScheduler {
         for host in &selected {
             state.hosts[*host].is_selected = true;
         }
+        let later = compiled.hosts.iter().filter(|host| host.stage > 0);
+        let later_hosts = later
+            .filter_map(|host| {
+                Some((
+                    *state.indices.get(host.name())?,
+                    (host.stage, host.environment.clone()?),
+                ))
+            })
+            .collect_tree();
         let (needed, planning) = match mode {
             Mode::Plan => (selected.clone(), selected),
             _ => (state.needed_hosts(), BTreeSet::new()),
@@ -98,6 +109,7 @@ impl TurnScheduler {
             Self {
                 state,
                 planning,
+                later_hosts,
                 ..Self::default()
             },
             data.collect_tree(),
@@ -126,11 +138,23 @@ impl TurnScheduler {
             self.state.hosts[host].is_present = false;
             self.has_lost_host = true;
         } else if self.planning.is_empty() {
-            for group in self.state.groups_in_order() {
-                forecast_batches(self.state.clone(), group, outbox);
+            let mut groups = self.state.groups_in_order();
+            groups.sort_by_key(|group| self.stage_of(*group));
+            for group in groups {
+                let mut state = self.state.clone();
+                if let Some((_, environment)) = self.stage_of(group) {
+                    state.groups[group].name = format!("{} in {environment}", state.groups[group].name);
+                }
+                forecast_batches(state, group, outbox);
             }
             self.step = Step::Finished;
         }
+    }
+
+    /// Returns the stage and the environment of a group whose hosts all wait for another environment.
+    fn stage_of(&self, group: usize) -> Option<&(usize, String)> {
+        let members = self.state.groups[group].members.iter();
+        members.map(|member| self.later_hosts.get(&member.host)).min()?
     }
 
     /// Returns whether the rolling updates need this unselected host. A host that can drain other hosts, such as a load

@@ -5,7 +5,7 @@
 
 use super::paint::Paint;
 use crate::collect::CollectTree as _;
-use crate::converge::{Event, Outcome, RefreshOutcome};
+use crate::converge::{Event, Outcome, RefreshOutcome, TurnOutcome};
 use crate::kinds::File;
 use crate::model::{Kind as _, Shown, TRY_VALUE_HINT};
 use crate::plan::{Because, Doubt, NOT_CHECKED, Plan, Planned};
@@ -87,6 +87,10 @@ impl SandboxSummary {
                 }
                 _ => Treatment::Listed,
             },
+            Event::TurnStarted(_) if self.new_hosts.contains(host) => Treatment::Routine,
+            Event::TurnFinished(turn) if turn.outcome == TurnOutcome::Healthy && self.new_hosts.contains(host) => {
+                Treatment::Routine
+            }
             // A refresh from an earlier run may be unknown because the stored state is damaged.
             Event::RefreshFinished {
                 target,

@@ -282,9 +282,9 @@ impl FakeCluster {
         self.hosts.values_mut().for_each(|host| host.events.clear());
         let reachable = self.hosts.iter_mut().filter(|(name, _)| !unreachable.contains(*name));
         let reachable: BTreeMap<_, _> = reachable.map(|(name, host)| (name, Mutex::new(host))).collect_tree();
-        let (control, interruption, events) = (Control::new(), self.interruption.take(), AtomicUsize::new(1));
+        let (interruption, events) = (self.interruption.take(), AtomicUsize::new(1));
         let options = std::mem::take(&mut self.options);
-        let run_host = |host: &HostContext<'_>, emit: &mut dyn FnMut(Event)| {
+        let run_host = |control: &Control, host: &HostContext<'_>, emit: &mut dyn FnMut(Event)| {
             let emit = &mut |event| {
                 if interruption.is_some_and(|limit| events.fetch_add(1, Ordering::Relaxed) >= limit) {
                     control.stop();
@@ -309,12 +309,14 @@ impl FakeCluster {
                 format!("{host}: not started: environment {environment} goes first, and is incomplete on {earlier}")
             }));
 
+            // The end of a stage stops its control.
+            let control = Control::new();
             let is_selected = |name: &HostName| stage.hosts.iter().any(|host| host.name() == name);
             run_in_process(
                 &Roster::new(&self.compiled, &stage.hosts, mode, &stage.settings),
                 self.parallel.get(),
                 || control.clone(),
-                run_host,
+                |host, emit| run_host(&control, host, emit),
                 |host, progress| match progress {
                     Progress::Event(event) => {
                         stages.record_event(host, &event);

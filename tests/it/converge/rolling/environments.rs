@@ -2,6 +2,7 @@
 
 use super::{BROKEN_VERSION, Front, ONE_AT_A_TIME, QUORUM, Store, VERSION, format_batches};
 use crate::model::composition::part;
+use mesos_iac::converge::Event;
 use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeCluster, test_hosts};
 
@@ -39,6 +40,19 @@ fn later_environment_waits_for_the_earlier_ones() {
 }
 
 #[test]
+fn plan_lists_the_environments_in_their_order() {
+    let plan = installed().plan();
+    let mut updates: Vec<&str> = Vec::new();
+    for (_, event) in plan.events() {
+        if let Event::TurnPlanned(turn) = event {
+            updates.push(&turn.role);
+        }
+    }
+    updates.dedup();
+    assert_eq!(updates, ["front", "front in staging", "front in live"]);
+}
+
+#[test]
 fn failure_stops_only_the_later_environments() {
     let mut fake = installed();
     let failures = fake.disconnect("dev").apply().failures();
@@ -66,7 +80,7 @@ fn limit_and_pause_hold_across_environments() {
 #[test]
 fn role_sees_its_environment_and_shared_hosts() {
     let viewer = part("viewer", |cx| {
-        let names = |hosts: Vec<HostView<'_>>| Vec::from_iter(hosts.iter().map(|it| it.name().as_str())).join(" ");
+        let names = |hosts: Vec<HostView<'_>>| hosts.iter().map(|it| it.name().as_str()).collect::<Vec<_>>().join(" ");
         cx.add(file("/own").content(names(cx.hosts_with::<Front>())));
         cx.add(file("/all").content(names(cx.all_environments().hosts_with::<Front>())));
     });
@@ -91,7 +105,7 @@ fn sites_as_environments_split_no_quorum_unnoticed() {
         for (site, size) in sizes.iter().enumerate() {
             let earlier = (0..site).filter(|_| is_ordered).map(|it| format!("s{it}"));
             cluster = cluster
-                .environment(earlier.fold(attributes_of(format!("s{site}")), |it, earlier| it.after(earlier)))
+                .environment(earlier.fold(attributes_of(format!("s{site}")), mesos_iac::AttributeGroup::after))
                 .hosts(hosts(&format!("s{site}-[1-{size}]")).environment(format!("s{site}")));
         }
         let cluster = cluster.build().unwrap();
@@ -120,16 +134,25 @@ fn invalid_order_is_rejected() {
 }
 
 #[test]
-fn selection_cannot_miss_a_later_host() {
+fn selection_that_misses_a_later_host_is_reported() {
     let start = || Cluster::new("x").hosts(host("db-1").environment("live"));
-    let finish = |cluster: ClusterBuilder| cluster.hosts(host("db-2").environment("live")).build();
+    let finish = |cluster: ClusterBuilder| {
+        let cluster = cluster.hosts(host("db-2").environment("live")).build().unwrap();
+        mesos_iac::lint::check(&cluster, &cluster.compile().unwrap())
+            .warnings()
+            .to_string()
+    };
 
     for cluster in [
         start().hosts_matching("environment=live", |host| host),
         start().hosts_matching("db-*", |host| host),
         start().hosts_in(hosts("db-[1-2]"), |host| host),
     ] {
-        assert!(finish(cluster).unwrap_err().to_string().contains("also matches db-2"));
+        let warnings = finish(cluster);
+        assert!(
+            warnings.contains("also matches db-2") && warnings.contains(file!()),
+            "{warnings}"
+        );
     }
-    assert!(finish(start().hosts_matching("db-1", |host| host)).is_ok());
+    assert!(!finish(start().hosts_matching("db-1", |host| host)).contains("also matches"));
 }

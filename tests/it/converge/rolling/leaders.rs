@@ -161,6 +161,29 @@ fn triggered_command_runs_on_one_host() {
     let run = fake.redefine(&definition("2", migration())).unwrap().apply();
     assert_eq!(work_of(&run), ["h2: rerun of command[migrate]"]);
     assert_eq!(fake.leader("h1").apply().changes(), [""; 0]);
+
+    let run = fake
+        .redefine(&definition("3", migration()))
+        .unwrap()
+        .limit("h1")
+        .apply();
+    assert_failure(&run, "command[migrate] needs a run that also reaches and selects h2");
+    assert_eq!(work_of(&fake.leader("h2").apply()), ["h2: rerun of command[migrate]"]);
+    assert_eq!(fake.leader("h1").apply().changes(), [""; 0]);
+}
+
+#[test]
+fn former_leader_keeps_the_access_that_it_gave() {
+    let work = part("access", |cx| {
+        cx.add(user("anna"));
+        cx.on_leader_after_update(role::<Store>(), |cx| cx.add(group_member("sudo", "anna")))
+    });
+    let mut fake = FakeCluster::new(&definition("1", work)).unwrap();
+    assert_eq!(fake.leader("h1").apply().failures(), [""; 0]);
+
+    let is_on_former_leader = |line: &String| line.starts_with("h1");
+    assert!(!fake.leader("h2").apply().changes().iter().any(is_on_former_leader));
+    assert!(!fake.plan().changes().iter().any(is_on_former_leader));
 }
 
 #[test]
@@ -248,12 +271,58 @@ fn plan_shows_who_joins_and_leaves() {
 }
 
 #[test]
+fn member_that_joins_by_starting_needs_no_command() {
+    let settings = settings_with_update(|| {
+        let members = Members::new(["h1", "h2"]).list(["list"]).leave(["leave"]);
+        RollingUpdate::one_at_a_time().members(members)
+    });
+    let cluster = Cluster::new("members")
+        .set(VERSION, "1")
+        .hosts(hosts("h[1-2]").role(Store(settings)));
+    let mut fake = FakeCluster::new(&cluster.build().unwrap()).unwrap();
+
+    let run = fake.prepare("*", |system| system.with_output(["list"], "h1\n")).apply();
+    assert_eq!((run.failures(), work_of(&run)), (vec![], vec![]));
+}
+
+#[test]
 fn majority_of_members_cannot_leave() {
     assert_failure(
         &with_members("h1\nh5\nh6\n").apply(),
         "1 of 3 members that stay are no majority",
     );
+    assert_failure(&with_members("h1\n").apply(), "add one member at a time");
     assert_failure(&with_members("\n").apply(), "the list of members is empty");
+}
+
+#[test]
+fn members_change_only_if_the_run_has_all_hosts() {
+    let mut fake = with_members("h1\nh2\n");
+    assert_failure(&fake.limit("h1").apply(), "also reaches and selects h2");
+    assert_failure(&fake.disconnect("h2").apply(), "also reaches and selects h2");
+}
+
+#[test]
+fn client_waits_for_a_server_of_a_later_environment() {
+    let password: Secret = Secret::from_env("PASSWORD");
+    let (own, first, other) = (password.clone(), password.clone(), Secret::<String>::from_env("OTHER"));
+    let client = part("client", move |cx| cx.add(file("/login").content(own.clone())));
+    let server = part("server", move |cx| {
+        cx.add(file("/users").json([&first, &other]));
+        cx.accepts_secret(&first);
+    });
+    let cluster = Cluster::new("logins")
+        .environment(attributes_of("staging"))
+        .environment(attributes_of("production").after("staging"))
+        .hosts(host("app").role(client))
+        .hosts(host("test").environment("staging"))
+        .hosts(host("db").environment("production").role(server));
+    let mut fake = FakeCluster::new(&cluster.build().unwrap()).unwrap();
+    fake.apply();
+    fake.prepare("*", |system| system.with_secret(password.source().clone(), "new"));
+
+    assert_failure(&fake.limit("app").apply(), "file[/users], which has other secrets too");
+    assert_eq!(fake.apply().changes(), ["db: file[/users]", "app: file[/login]"]);
 }
 
 /// Returns a client and its server with the old password, and gives both hosts the new one.
@@ -303,7 +372,7 @@ fn client_keeps_its_secret_if_the_server_fails() {
         before_rotation(true).apply(),
         before_rotation(false).disconnect("db").apply(),
     ] {
-        assert_failure(&run, "it keeps its old secret");
+        assert_failure(&run, "the old secret stays");
         assert_eq!(run.changes(), [""; 0]);
     }
 }

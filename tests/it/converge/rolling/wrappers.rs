@@ -1,6 +1,6 @@
 //! Tests the part of a wrapper in the rolling update of the role that it includes.
 
-use super::{Front, ONE_AT_A_TIME, VERSION, format_batches};
+use super::{AFTER_STORE, Front, ONE_AT_A_TIME, Store, VERSION, format_batches};
 use mesos_iac::prelude::*;
 use mesos_iac::testing::FakeCluster;
 
@@ -17,6 +17,7 @@ struct Wrapper {
 
 impl Declares for Wrapper {
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
+        cx.add(service("exporter").running());
         if let Some(text) = self.extra {
             let source = cx.add(file(EXTRA).content(text));
             let generated = cx.add(command(["generate"]).refresh_only().rerun_on(source));
@@ -86,5 +87,48 @@ fn previous_definition_repairs_a_turn_that_was_kept() {
 
     let run = fake.redefine(&definition("1", None, true)).unwrap().apply();
     assert_eq!((run.failures(), hosts_with_extra(&fake)), (vec![], vec![]));
-    assert!(run.changes().contains(&"h1: restart of service[front]".to_owned()));
+    let changes = run.changes();
+    assert!(
+        changes.contains(&"h1: restart of service[front]".to_owned()),
+        "{changes:?}"
+    );
+}
+
+#[derive(Role, Clone)]
+#[role(name = "store-watcher")]
+#[include(Store(ONE_AT_A_TIME))]
+#[resource(service("watcher").running())]
+struct Watcher;
+
+impl Declares for Watcher {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        Ok(Some((AFTER_STORE.update)()))
+    }
+}
+
+#[derive(Role, Clone)]
+#[role(name = "watcher-wrapper")]
+#[include(Watcher)]
+struct WatcherWrapper;
+
+impl Declares for WatcherWrapper {
+    fn rolling_update(&self, _: &Cx<'_>) -> Result<Option<RollingUpdate>> {
+        Ok(Some(
+            RollingUpdate::one_at_a_time().health_check(file("/etc/store").content("1")),
+        ))
+    }
+}
+
+#[test]
+fn check_of_a_wrapper_stops_an_earlier_role_too() {
+    let definition = |version| {
+        let cluster = Cluster::new("wrapped").set(VERSION, version);
+        cluster.hosts(hosts("h[1-2]").role(WatcherWrapper)).build().unwrap()
+    };
+    let mut fake = FakeCluster::new(&definition("1")).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+
+    assert!(!fake.redefine(&definition("2")).unwrap().apply().failures().is_empty());
+    let versions = ["h1", "h2"].map(|host| fake.host(host).system().text("/etc/store").unwrap());
+    assert_eq!(versions, ["1", "1"]);
 }

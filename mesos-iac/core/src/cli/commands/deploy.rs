@@ -269,6 +269,7 @@ fn to_compiled_host(candidate: &DeploymentCatalog) -> CompiledHost {
         provenance: Provenance::default(),
         findings: Vec::new(),
         environment: None,
+        stage: 0,
         servers: std::collections::BTreeMap::new(),
     }
 }

@@ -13,7 +13,7 @@ const MAX_LIST_BYTES: usize = 1 << 20;
 /// [`RollingUpdate::members`](crate::RollingUpdate::members).
 ///
 /// One healthy host runs the commands, first for the members that leave. The run fails instead if those that stay are
-/// no majority.
+/// no majority, or if several members would join.
 ///
 /// ```
 /// use mesos_iac::prelude::*;
@@ -51,7 +51,7 @@ impl Members {
         self
     }
 
-    /// Sets the command that adds a member. It gets the name as its last argument.
+    /// Sets the command that adds a member. It gets the name as its last argument. Omit it if a member joins by starting.
     pub fn join(mut self, command: impl IntoGuard) -> Self {
         self.join = Some(command.into_guard());
         self
@@ -64,9 +64,9 @@ impl Members {
     }
 
     pub(crate) fn build(self, role: &str, host: &HostView<'_>) -> Result<MemberList> {
-        let (Some(list), Some(join), Some(leave)) = (self.list, self.join, self.leave) else {
+        let (Some(list), Some(leave)) = (self.list, self.leave) else {
             return Err(Error::message(
-                "incomplete members: expected `.list(…)`, `.join(…)` and `.leave(…)`",
+                "incomplete members: expected `.list(…)` and `.leave(…)`",
             ));
         };
         let is_invalid = |name: &&String| name.is_empty() || name.trim() != *name || name.contains(char::is_control);
@@ -80,7 +80,7 @@ impl Members {
             role: role.to_owned(),
             members: self.names,
             list,
-            join: join?.render(host)?,
+            join: self.join.map(|join| join?.render(host)).transpose()?,
             leave: leave?.render(host)?,
         })
     }
@@ -93,7 +93,7 @@ pub(crate) struct MemberList {
     role: String,
     members: BTreeSet<String>,
     list: RenderedGuard,
-    join: RenderedGuard,
+    join: Option<RenderedGuard>,
     leave: RenderedGuard,
 }
 
@@ -117,7 +117,7 @@ impl MemberList {
 impl Converge for MemberList {
     fn check(&self, system: &dyn ReadSystem) -> Result<Check> {
         let current = self.read_current(system)?;
-        let leaving = Vec::from_iter(current.difference(&self.members));
+        let leaving: Vec<_> = current.difference(&self.members).collect();
         let staying = current.len() - leaving.len();
         // Two members have no majority to lose, so one of them may leave.
         if staying == 0 || current.len() > 2 && staying <= current.len() / 2 {
@@ -128,11 +128,24 @@ impl Converge for MemberList {
             )));
         }
 
+        // A new member counts for the majority before it runs.
+        let joining: Vec<_> = self
+            .members
+            .difference(&current)
+            .filter(|_| self.join.is_some())
+            .collect();
+        if joining.len() > 1 {
+            return Err(Error::message(format!(
+                "{} would join at once, which endangers the majority; add one member at a time",
+                crate::words::join_list(joining)
+            )));
+        }
+
         let mut diff = Diff::new();
         for name in leaving {
             diff.push(name, "member", Shown::Absent);
         }
-        for name in self.members.difference(&current) {
+        for name in joining {
             diff.push(name, Shown::Absent, "member");
         }
         Ok(diff.into())
@@ -140,17 +153,16 @@ impl Converge for MemberList {
 
     fn apply(&self, system: &dyn System, diff: &Diff) -> Result<()> {
         for name in diff.changes.iter().map(|change| &change.property) {
-            let command = if self.members.contains(name) {
-                &self.join
-            } else {
-                &self.leave
-            };
+            let join = self.join.as_ref().filter(|_| self.members.contains(name));
+            let command = join.unwrap_or(&self.leave);
             let mut data = command.private.reveal(system)?;
             data.arguments.push(name.clone().into());
             system.run_checked_with(&command.probe.invocation, &data)?;
         }
 
-        match self.read_current(system)?.symmetric_difference(&self.members).next() {
+        let current = self.read_current(system)?;
+        let mut names = diff.changes.iter().map(|change| &change.property);
+        match names.find(|name| current.contains(*name) != self.members.contains(*name)) {
             Some(name) => Err(Error::message(format!(
                 "the commands have succeeded, but the list of members still differs in {name}"
             ))),
@@ -159,7 +171,8 @@ impl Converge for MemberList {
     }
 
     fn programs(&self) -> Vec<&str> {
-        [&self.list, &self.join, &self.leave].map(RenderedGuard::program).into()
+        let commands = [&self.list, &self.leave].into_iter().chain(&self.join);
+        commands.map(RenderedGuard::program).collect()
     }
 
     fn lasts(&self) -> bool {

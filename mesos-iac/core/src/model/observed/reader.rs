@@ -181,7 +181,7 @@ impl ValueReader {
         reader
     }
 
-    /// Returns an entry whose value says that the resources are in their desired state.
+    /// Returns an entry that has a value only if the resources are in their desired state.
     #[cfg(any(feature = "controller", feature = "testing"))]
     pub(crate) fn verifying(name: &str, resources: &[&crate::model::Entry]) -> Option<crate::model::Entry> {
         let reader = Self {

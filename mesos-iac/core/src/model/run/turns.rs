@@ -153,13 +153,17 @@ pub(crate) enum TurnReply {
     /// Allows the host to start the requested turn. Holds the batch number of each requested role.
     Grant(Vec<usize>),
     Deny(DenialReason),
-    /// Asks the host for its [`Candidacy`]. If `pauses` is set, the host first waits a second.
+    /// Asks the host for its [`Candidacy`]. If `is_retry` is set, the host first waits a second.
     Elect {
         task: LeaderTask,
-        pauses: bool,
+        is_retry: bool,
     },
     /// Asks the host to do the task. A host that no longer leads keeps the task in its status instead.
-    Lead(LeaderTask),
+    Lead {
+        task: LeaderTask,
+        /// A host of the role that this run does not change.
+        missing: Option<HostName>,
+    },
     Follow(LeaderTask, LeaderResult),
     /// Asks a host that polls to go on, because no turn can start before its steps end.
     Poll,

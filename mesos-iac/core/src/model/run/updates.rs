@@ -56,6 +56,9 @@ pub(crate) struct RoleUpdate {
     pub(crate) distinctive: BTreeSet<ResourceId>,
     /// The role's services that must be running, each with the name of its systemd unit.
     pub(crate) services: Vec<(ResourceId, String)>,
+    /// Roles that include this one through a role with a later update. A turn must leave them healthy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) wrappers: Vec<String>,
     pub(crate) rules: UpdateSettings,
 }
 

@@ -108,6 +108,7 @@ impl FakeFleet {
             resources: BTreeSet::new(),
             distinctive: BTreeSet::new(),
             services: Vec::new(),
+            wrappers: Vec::new(),
             rules: UpdateSettings {
                 limits: self.roles[role].limits[self.hosts[host].declaration].clone(),
                 health_checks: Vec::new(),
@@ -152,6 +153,9 @@ impl FakeFleet {
                 catalog,
                 provenance: Provenance::default(),
                 findings: Vec::new(),
+                environment: None,
+                stage: 0,
+                servers: BTreeMap::new(),
             });
         }
         [
