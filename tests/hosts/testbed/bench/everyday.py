@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Times `check`, `render` and the tests of a project with the profile of `new`, against release 0.1.3, on two cores.
+"""Times `check`, `render` and the tests of a project with the profile of `new`, against release 0.1.4, on two cores.
 
 usage: everyday.py [ROUNDS]    prints the best of 3 rounds by default; with 0, it only builds
 """
@@ -11,12 +11,15 @@ import tempfile
 import time
 from pathlib import Path
 
-REFERENCE = "4bb67a21"
+REFERENCE = "c284f939"
 HERE = Path(__file__).resolve().parent
 REPOSITORY = HERE.parents[3]
 PLACE = Path(os.environ.get("CARGO_TARGET_DIR", REPOSITORY / "target")).resolve() / "everyday"
-# The arguments, and whether each host has a file of its own.
-CASES = [("check", False), ("snapshot", False), ("idempotent", False), ("idempotent", True), ("render app-1", False)]
+# The arguments, and the variable that selects another definition.
+CASES = [
+    ("check", ""), ("snapshot", ""), ("idempotent", ""), ("idempotent", "DISTINCT"), ("render app-1", ""),
+    ("check", "MESOS"), ("snapshot", "MESOS"),
+]
 
 
 def build(name, source):
@@ -33,11 +36,11 @@ def build(name, source):
     return PLACE / "target/debug" / name
 
 
-def measure(program, hosts, arguments, is_distinct):
+def measure(program, hosts, arguments, variant):
     """Returns the seconds and the peak memory in MiB."""
     with tempfile.TemporaryDirectory() as directory:
         variables = {"HOSTS": str(hosts), "INSTA_UPDATE": "always", "INSTA_OUTPUT": "none", "INSTA_WORKSPACE_ROOT": directory}
-        variables.update({"DISTINCT": "1"} if is_distinct else {})
+        variables.update({variant: "1"} if variant else {})
 
         started = time.monotonic()
         child = subprocess.Popen([program, *arguments.split()], cwd=directory, env=variables, stdout=subprocess.DEVNULL)
@@ -60,7 +63,7 @@ def main(rounds):
         samples = [[measure(*run, *case) for run in runs] for _ in range(rounds)]
         old, new, small = map(min, zip(*samples))
         print(
-            f"{case[0]}{', distinct hosts' * case[1]}: {new[0]:.2f} s, {new[0] / old[0]:.2f} of {old[0]:.1f} s;",
+            f"{' '.join(case).strip()}: {new[0]:.2f} s, {new[0] / old[0]:.2f} of {old[0]:.1f} s;",
             f"{new[1]:.0f} MiB, {new[1] / old[1]:.2f} of the reference; {new[0] / small[0]:.1f} times as long as for 100 hosts",
             flush=True,
         )

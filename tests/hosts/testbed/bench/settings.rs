@@ -1,5 +1,5 @@
 //! Times `check` with many edits of one file, and with as many files: `cargo bench --profile dev --bench settings`.
-//! Each case runs in a process of its own, which is this program again.
+//! It also times a map to which roles add many entries. Each case runs in a process of its own, which is this program again.
 #![expect(
     clippy::unwrap_used,
     clippy::print_stdout,
@@ -8,6 +8,7 @@
 
 use mesos_iac::prelude::*;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
@@ -18,7 +19,10 @@ enum Kind {
     File,
     YamlSetting,
     HostsEntry,
+    MapEntry,
 }
+
+const NODES: Key<BTreeMap<String, String>> = Key::new("nodes");
 
 #[derive(Role, Clone, Copy, Deserialize, Serialize)]
 #[role(name = "case")]
@@ -28,7 +32,30 @@ struct Case {
     resources_per_host: usize,
 }
 
+/// Adds one of ten parts of the map.
+#[derive(Role, Clone)]
+#[role(name = "entries", instance = part)]
+struct Entries {
+    part: usize,
+    count: usize,
+}
+
+impl Declares for Entries {
+    fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
+        (0..self.count).for_each(|index| cx.set_entry(NODES, format!("node{index}-{}", self.part), "up"));
+        Ok(())
+    }
+}
+
 impl Declares for Case {
+    fn include(&self, cx: &mut IncludeCx<'_>) -> Result<()> {
+        let count = self.resources_per_host / 10;
+        if self.kind == Kind::MapEntry {
+            (0..10).for_each(|part| cx.include(Entries { part, count }));
+        }
+        Ok(())
+    }
+
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         for index in 0..self.resources_per_host {
             let (name, address) = (
@@ -39,6 +66,10 @@ impl Declares for Case {
                 Kind::File => drop(cx.add(file(format!("/etc/{name}")).content(address))),
                 Kind::YamlSetting => drop(cx.add(yaml_setting("/etc/nodes.yml", &name).value(address))),
                 Kind::HostsEntry => drop(cx.add(hosts_entry(name).address(address))),
+                Kind::MapEntry => {
+                    cx.add(file("/etc/nodes.json").json(cx.get(NODES)?));
+                    break;
+                }
             }
         }
         Ok(())
@@ -48,7 +79,7 @@ impl Declares for Case {
 impl Case {
     fn cluster(self) -> Result<Cluster> {
         (0..self.host_count)
-            .fold(Cluster::new("settings"), |cluster, index| {
+            .fold(Cluster::new("settings").attribute(NODES), |cluster, index| {
                 cluster.hosts(hosts(format!("host-{index}")).role(self))
             })
             .build()
@@ -65,17 +96,33 @@ impl Case {
     }
 }
 
+fn best_times(cases: [Case; 2]) -> [f64; 2] {
+    let mut best = [f64::MAX; 2];
+    for (index, case) in cases.iter().enumerate().cycle().take(2 * ROUNDS) {
+        best[index] = best[index].min(case.time());
+    }
+    best
+}
+
+fn compare_map_sizes() {
+    let [small, large] = best_times([1000, 10_000].map(|resources_per_host| Case {
+        kind: Kind::MapEntry,
+        host_count: 10,
+        resources_per_host,
+    }));
+    println!(
+        "10 hosts with 10,000 entries of a map: {large:.2} s; with 1,000: {small:.2} s; ratio {:.1}",
+        large / small
+    );
+}
+
 fn compare(kind: Kind, host_count: usize, resources_per_host: usize) {
     let cases = [kind, Kind::File].map(|kind| Case {
         kind,
         host_count,
         resources_per_host,
     });
-    let mut best = [f64::MAX; 2];
-    for (index, case) in cases.iter().enumerate().cycle().take(2 * ROUNDS) {
-        best[index] = best[index].min(case.time());
-    }
-    let [edits, files] = best;
+    let [edits, files] = best_times(cases);
     println!(
         "{host_count} hosts with {resources_per_host} of {kind:?}: {edits:.2} s; with files: {files:.2} s; ratio {:.1}",
         edits / files
@@ -91,5 +138,6 @@ fn main() -> ExitCode {
     compare(Kind::YamlSetting, 1, 300);
     compare(Kind::HostsEntry, 200, 200);
     compare(Kind::HostsEntry, 1, 1000);
+    compare_map_sizes();
     ExitCode::SUCCESS
 }
