@@ -250,6 +250,17 @@ fn declare_removals(cx: &mut Cx<'_>) {
 pub(crate) fn cluster() -> Result<Cluster> {
     let names = if is_edit("shrink") { "voter-1" } else { "voter-[1-3]" };
     let mut cluster = Cluster::new("edited").hosts(hosts(names).role(Voter));
+    if is_edit("grow") {
+        cluster = cluster.hosts(
+            host("voter-4")
+                .role(Voter)
+                .replace(file("/etc/voter.conf").content("c\n"), "canary"),
+        );
+    }
+    if std::env::var_os("STAGING").is_some() {
+        cluster = cluster.hosts_matching("voter-*", |host| host.environment("production"));
+        cluster = cluster.hosts(host("test").environment("staging").role(Voter));
+    }
     if turn().starts_with("drain") {
         cluster = cluster.hosts(host("proxy").role(Proxy));
     }

@@ -15,11 +15,16 @@ struct WithDownload;
 /// Fake hosts pass all cases. In a lab, `restless` and `unverified` must fail.
 pub(crate) fn run() {
     mesos_iac::test_role!(super::reuse::Server)
+        .hosts(2)
         .case("download", |host| host.role(WithDownload))
         .case("restless", |host| host.role(Restless))
         .case("unverified", |host| host)
         .verify("*", ["systemctl", "is-active", "cache"])
         .verify("*-download", ["jq", "--version"])
         .verify("*-unverified", ["cat", "/missing"])
+        .then("more memory", |cluster| {
+            cluster.set(super::reuse::Cache::MEMORY_MIB, 128)
+        })
+        .verify("*", ["grep", "-qx", "-e", "-m 128", super::reuse::CONFIG])
         .run();
 }

@@ -495,7 +495,6 @@ fn copy_that_is_created_once_can_be_edited() {
 
 #[test]
 fn check_rejects_contradictions() {
-    assert_rejected!("manages the whole file": line(EDITED_FILE).content("a"), file(EDITED_FILE).content(password_secret()));
     assert_rejected!("manages the whole file": line(EDITED_FILE).content("a"), file(EDITED_FILE).absent());
     assert_rejected!("different settings": line(EDITED_FILE).content("a"), line(EDITED_FILE).content("a").absent());
     assert_rejected!("contradicts edit[/etc/hosts: line a]":

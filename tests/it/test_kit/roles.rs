@@ -43,6 +43,22 @@ fn role_test_names_what_its_cases_leave_out() {
 }
 
 #[test]
+fn role_test_applies_its_steps_to_several_hosts() {
+    let test = test_role!(Server)
+        .hosts(2)
+        .then("more memory", |cluster| cluster.set(Cache::MEMORY_MIB, 128))
+        .then("third host", |cluster| cluster.hosts(host("test-3").role(Server)));
+    let text = run_role_test(test).snapshot();
+    assert!(
+        text.contains("test-2: file[/etc/cache.conf]") && text.contains("test-3: user[cache]"),
+        "{text}"
+    );
+
+    let test = test_role!(Server).then("tls", |cluster| cluster.set(Cache::TLS, true));
+    assert_fails(|| run_role_test(test.named("failing_step")), "in the step \"tls\"");
+}
+
+#[test]
 fn role_test_fails_at_each_step() {
     let fails_with = |declare: fn(&mut Cx<'_>), message| {
         let test = test_role!(Server).case("odd", move |host| host.role(part("odd", declare)));

@@ -4,12 +4,14 @@ use crate::definition::{Definition, Item, Refresh, VALUES};
 use crate::generator;
 use mesos_iac::registry;
 
-/// Kinds and roles that `apply` cannot get from a definition.
-const EXCEPTIONS: [&str; 3] = [
+/// Kinds and roles that `apply` cannot get from a definition, or that have no state on a host.
+const EXCEPTIONS: [&str; 4] = [
     // An undo step of `--confirm`.
     "core.firewall",
     // A step of `deploy --prune`.
     "core.marathon-leftovers",
+    // The state of a clustered service. `tests/hosts/rolling/database.rs` tests it with etcd.
+    "core.members",
     // The role in which `import` validates its results.
     "mesos_iac.imported",
 ];

@@ -152,6 +152,35 @@ fn diff_never_understates() {
     }
 }
 
+#[test]
+fn new_host_is_shown_as_its_difference() {
+    let lab = with_saved_definition(Lab::of_cluster("edited"));
+    let diff = |options| {
+        run(&lab, &format!("{DIFF}{options}"), ("EDIT", "grow"))
+            .expect(0)
+            .stdout
+    };
+
+    assert_snapshot("diff_of_new_host", diff(""));
+    let verbose = diff(" --verbose");
+    assert!(
+        verbose.contains("service[voter]") && !verbose.contains("like voter-1"),
+        "{verbose}"
+    );
+}
+
+#[test]
+fn single_host_of_staging_loses_no_quorum() {
+    let lab = Lab::of_cluster("edited");
+    run(&lab, "diff --save old.json", ("STAGING", "yes")).expect(0);
+    let line = format!("{DIFF} --detailed-exitcode --fail-on quorum-loss");
+
+    let ran = lab.run_with(&line.split(' ').collect::<Vec<_>>(), |command| {
+        command.envs([("STAGING", "yes"), ("EDIT", "content")]);
+    });
+    ran.expect(2);
+}
+
 /// Returns the errors of `--fail-on` for an edit of the definition `edited` with one more variable.
 fn rejections(variable: (&str, &str), edit: &str) -> String {
     let lab = Lab::of_cluster("edited");

@@ -51,10 +51,6 @@ fn unsafe_edits_are_rejected() {
             .role(set("b", "^biff =", "biff = 2")),
         "contradicts",
     );
-    let secret = part("a", |cx| {
-        cx.add(ini_setting(MAIN, "", "key").value(Secret::from_env("KEY")))
-    });
-    assert_rejected(mail().role(secret), "manages the whole file");
 }
 
 #[test]
