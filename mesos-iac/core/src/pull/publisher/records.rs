@@ -42,9 +42,10 @@ impl<F: Frontend> Publisher<'_, F> {
             };
             let old = last.records.get(&draft.name).filter(|old| old.id == id);
             if (old.is_some_and(|old| old.secrets != draft.secret_marks) || still_waiting.contains(&draft.name))
-                && let Some(own) =
-                    (manifest.outline.topology.as_mut()).and_then(|it| it.memberships.get_mut(&draft.name))
+                && !draft.servers.is_empty()
+                && let Some(topology) = &mut manifest.outline.topology
             {
+                let own = topology.memberships.entry(draft.name.clone()).or_default();
                 own.needs.clone_from(&draft.servers);
             }
             let fingerprint = std::mem::take(&mut draft.fingerprint);
