@@ -78,7 +78,7 @@ fn assert_replicated(client: &Host<'_>, members: &[&Host<'_>]) -> usize {
 fn changes_lose_no_committed_row(host: &Host<'_>) {
     let all = host.all_in_group();
     let [staging, one, two, three, spare] = &all[..] else {
-        unreachable!()
+        panic!("the group must have five hosts")
     };
     let (members, address) = ([one, two, three], |host: &Host<'_>| {
         host.bed.address(host.name).to_owned()
