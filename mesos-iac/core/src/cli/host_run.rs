@@ -21,14 +21,14 @@ use crate::agent::{
 };
 use crate::collect::CollectTree as _;
 use crate::compile::CompiledHost;
-use crate::converge::{Event, TurnOutcome, WaitReason, secrets_of_account};
+use crate::converge::{Event, TurnOutcome, WaitReason};
 use crate::coordinator::{Participant, Roster, RunSettings, Stages};
 use crate::fleet::verdict::Verdicts;
 use crate::fleet::{
     Access, FleetEvent, FleetOptions, HostError, HostResult, HostTask, LargeTexts, Mirrors, QueuedTask, SandboxRun,
     SecretError, Stop, Traffic, run_hosts_with_coordinator,
 };
-use crate::model::{Catalog, Effect, Entry, UnfitSecret};
+use crate::model::{Catalog, UnfitSecret};
 use crate::plan::{Inspection, Plan, SavedPlan, lasting_text};
 use crate::report::{
     Declared, JsonReporter, Overview, Reporter, RunReporter, SandboxSummary, Tally, View, record_planned_turn,
@@ -162,28 +162,6 @@ struct HostsAndSecrets<'r> {
     secrets: Secrets,
     origin: Option<RunOrigin>,
     texts: LargeTexts,
-    /// The hosts whose accounts receive each secret.
-    accounts: BTreeMap<SecretSource, Vec<(&'r HostName, &'r Entry)>>,
-}
-
-impl HostsAndSecrets<'_> {
-    /// Returns the secrets of a catalog that accounts on other hosts receive.
-    fn secrets_shared_with(&self, catalog: &Catalog) -> BTreeSet<SecretSource> {
-        let own = catalog
-            .resources()
-            .filter(|_| !self.accounts.is_empty())
-            .flat_map(Entry::stored_secrets);
-        // A file logs in to the user of its own host, even if other hosts have the same user.
-        let is_own_user = |entry: &Entry| {
-            let writes = entry.resource.behavior().effects().writes;
-            writes.iter().any(|effect| matches!(effect, Effect::User(_))) && catalog.entry(&entry.id).is_some()
-        };
-        let is_shared = |source: &SecretSource| {
-            let mut accounts = self.accounts.get(source).into_iter().flatten();
-            accounts.any(|(host, entry)| **host != catalog.host && !is_own_user(entry))
-        };
-        own.filter(is_shared).collect_tree()
-    }
 }
 
 impl HostRun<'_> {
@@ -307,18 +285,7 @@ impl HostRun<'_> {
         )?;
         let origin = describe_run(self.session.terminal.environment, request, &secrets);
 
-        let mut accounts = BTreeMap::<_, Vec<_>>::new();
-        if request.mode == Mode::Apply && !secrets.is_empty() {
-            for host in &self.session.compiled.hosts {
-                for entry in host.catalog.resources() {
-                    for source in secrets_of_account(entry) {
-                        accounts.entry(source).or_default().push((host.name(), entry));
-                    }
-                }
-            }
-        }
         Ok(HostsAndSecrets {
-            accounts,
             roster,
             settings,
             secrets,
@@ -427,7 +394,7 @@ impl HostRun<'_> {
             directory,
             mode: self.request.mode,
             options: participants
-                .map(|host| (host.name(), self.options_for_host(host, hosts)))
+                .map(|host| (host.name(), self.options_for_host(host)))
                 .collect_tree(),
             secrets: &hosts.secrets,
             origin: hosts.origin.as_ref(),
@@ -547,7 +514,7 @@ impl HostRun<'_> {
             catalog: catalog.clone(),
             options: RunOptions {
                 confirm,
-                ..self.options_for_host(host, hosts)
+                ..self.options_for_host(host)
             },
         };
         let opening = extras.and_then(|extras| Ok([encode_requests(&opening)?, extras].concat()));
@@ -559,7 +526,7 @@ impl HostRun<'_> {
     }
 
     /// Returns the run options of one host, including the saved plan that limits its changes.
-    fn options_for_host(&self, host: &Participant<'_>, hosts: &HostsAndSecrets<'_>) -> RunOptions {
+    fn options_for_host(&self, host: &Participant<'_>) -> RunOptions {
         let who = self.session.terminal.environment.user_at_machine();
         if host.extras.is_supporting {
             return RunOptions {
@@ -572,7 +539,6 @@ impl HostRun<'_> {
             who,
             bounds: self.request.plan.saved_plan_for(host.name()),
             confirm: None,
-            shared_secrets: hosts.secrets_shared_with(&host.catalog),
             ..self.request.options.clone()
         }
     }

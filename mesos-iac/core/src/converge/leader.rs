@@ -76,6 +76,14 @@ fn find_guarded<'c>(catalog: &'c Catalog, reader: &Entry) -> Vec<(usize, &'c Ent
     catalog.entries.iter().enumerate().filter(is_guarded).collect()
 }
 
+/// Returns the moment at which one host applies an entry for all, or `None` if each host applies it.
+pub(crate) fn leader_moment(catalog: &Catalog, entry: &Entry) -> Option<Moment> {
+    let conditions = entry.after.iter().filter(|edge| edge.on.is_observed_condition());
+    let values = conditions.flat_map(|edge| catalog.entry(&edge.on).into_iter().flat_map(|it| &it.after));
+    let mut readers = values.filter_map(|edge| catalog.entry(&edge.on)?.as_kind::<ValueReader>());
+    readers.find_map(|reader| Some(reader.leader_query()?.moment))
+}
+
 impl<'c> Run<'c, '_> {
     /// Finds the values that wait for the scheduler.
     pub(super) fn find_leader_work(&mut self, catalog: &'c Catalog) {
@@ -215,19 +223,10 @@ impl<'c> Run<'c, '_> {
     /// Fails a change of members that no scheduler has given to this host, because all members would make it. Returns
     /// whether it did so.
     pub(super) fn reject_unscheduled_members(&mut self, index: usize, entry: &'c Entry) -> bool {
-        let catalog = self.values.catalog;
-        let changes_members = |reader: &Entry| {
-            let query = reader.as_kind::<ValueReader>().and_then(ValueReader::leader_query);
-            query.is_some_and(|query| query.moment == Moment::Membership)
-                && find_guarded(catalog, reader)
-                    .iter()
-                    .any(|(guarded, _)| *guarded == index)
-        };
-        let is_rejected = entry.depends_on_observed_values()
-            && !self.turns.leader.is_leading()
-            && catalog.entries.iter().any(changes_members);
+        let is_rejected =
+            !self.turns.leader.is_leading() && leader_moment(self.values.catalog, entry) == Some(Moment::Membership);
         if is_rejected {
-            let reason = "members change only in a rolling update; run `apply` without `--no-rolling`";
+            let reason = "a host that pulls cannot change the members; run `apply`";
             self.finish_resource(index, entry, Outcome::Failed(reason.to_owned()), Duration::ZERO);
         }
         is_rejected

@@ -53,7 +53,10 @@ impl<'c> Run<'c, '_> {
             let mut changes = self.store.undo.unconfirmed().filter_map(UndoRecord::changed);
             self.logins.declared_by(&*entry.resource).is_some() && changes.any(|id| *id == entry.id)
         };
-        let (mut of_logins, mut of_others) = (BTreeSet::new(), self.options.shared_secrets.iter().collect_tree());
+        let (mut of_logins, mut of_others) = (
+            BTreeSet::new(),
+            self.exchange.extras().shared_secrets.iter().collect_tree(),
+        );
         for (entry, secrets) in updated {
             match is_revertible(entry) {
                 true => of_logins.extend(secrets),
@@ -103,7 +106,7 @@ impl<'c> Run<'c, '_> {
             let may_be_new = |source: &SecretSource| match earlier {
                 _ if self.received_secrets.contains(source) => true,
                 Some(digest) => Entry::digest_has_secrets(digest),
-                None => self.options.shared_secrets.contains(source),
+                None => self.exchange.extras().shared_secrets.contains(source),
             };
             let is_missing = |source: &SecretSource| {
                 let is_in = |content: &Vec<u8>| {

@@ -11,7 +11,7 @@ use super::gate::{TurnGate, TurnRequest};
 use super::health::RoleInspector;
 use super::leader::LeaderState;
 use crate::collect::CollectTree as _;
-use crate::model::run::turns::{DenialReason, Health, RoleProgress, TurnReply, TurnStatus};
+use crate::model::run::turns::{DenialReason, Health, RoleProgress, RoleStatus, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainRule, HostUpdates, RoleUpdate};
 use crate::model::{AfterFailure, Catalog, Check, Entry, Error, Result, short_role_name};
 use crate::plan::{Planned, call_kind_catching_panics, plan_removals};
@@ -122,11 +122,16 @@ impl<'c> Run<'c, '_> {
     ) {
         self.turns.updates = &updates.roles;
         let all = 0..updates.roles.len();
-        let roles: Vec<_> = all
-            .clone()
-            .map(|role| self.inspector(role).initial_status(self.store.unfinished_roles()))
-            .collect();
         let extras = self.exchange.extras();
+        let initial_status = |role| match extras.skips_turns {
+            // A first installation needs no turn either.
+            true => RoleStatus {
+                is_new: true,
+                ..RoleStatus::default()
+            },
+            false => self.inspector(role).initial_status(self.store.unfinished_roles()),
+        };
+        let roles: Vec<_> = all.clone().map(initial_status).collect();
         let is_partial = |role: &usize| {
             extras.is_supporting
                 || extras
@@ -701,6 +706,10 @@ impl<'c> Run<'c, '_> {
     }
 
     fn save_unfinished_roles(&mut self) -> Result<()> {
+        if self.exchange.extras().skips_turns {
+            return Ok(());
+        }
+
         let mut unfinished = UnfinishedRoles::default();
         for (role, (update, status)) in self.turns.updates.iter().zip(&self.turns.status.roles).enumerate() {
             if status.is_open {

@@ -6,9 +6,13 @@
 use super::Outbox;
 use super::batches::{Member, UpdateGroup, UpdateState};
 use super::rules::Rank;
+use crate::collect::CollectTree as _;
+use crate::compile::Compiled;
+use crate::model::ValueReader;
 use crate::model::run::turns::{Candidacy, DenialReason, LeaderResult, LeaderTask, Moment, RoleProgress, TurnReply};
-use crate::words::{ResourceId, fold_names};
-use std::collections::BTreeSet;
+use crate::model::run::updates::{HostUpdates, RoleUpdate};
+use crate::words::{HostName, ResourceId, fold_names};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The work of one group at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +29,26 @@ pub(super) struct Election {
     rounds: u64,
     /// The host that has the work, with its resources.
     leader: Option<(Member, BTreeSet<ResourceId>)>,
+}
+
+/// Returns the roles that have work for one host, without their drains and installation checks. A run without turns still
+/// needs their elections.
+pub(super) fn updates_for_elections(compiled: &Compiled) -> BTreeMap<HostName, HostUpdates> {
+    let entries = compiled.hosts.iter().flat_map(|host| &host.catalog.entries);
+    let queries = entries.filter_map(|entry| entry.as_kind::<ValueReader>()?.leader_query());
+    let with_work: BTreeSet<_> = queries.map(|query| &query.role).collect_tree();
+
+    let mut all = compiled.updates.clone();
+    all.retain(|_, HostUpdates { roles, drains }| {
+        drains.clear();
+        roles.retain(|update| with_work.contains(&update.role));
+        for RoleUpdate { rules, .. } in roles.iter_mut() {
+            rules.install_checks.clear();
+            rules.new_hosts_go_last = false;
+        }
+        !roles.is_empty()
+    });
+    all
 }
 
 impl UpdateState {

@@ -3,8 +3,11 @@
 use super::{Participant, Roster};
 use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
+use crate::converge::{leader_moment, secrets_of_account};
+use crate::kinds::Command;
 use crate::model::run::exchange::{RunExtras, ValueId};
-use crate::model::{Entry, ValueReader};
+use crate::model::run::turns::Moment;
+use crate::model::{Effect, Entry, ValueReader};
 use crate::words::{ResourceId, SecretSource};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +16,28 @@ use std::collections::{BTreeMap, BTreeSet};
 type Server<'c> = (&'c CompiledHost, BTreeSet<ResourceId>);
 
 impl Roster<'_> {
+    /// Tells each host which of its secrets go to accounts on other hosts, because no revert takes those back.
+    pub(super) fn add_shared_secrets(&mut self, compiled: &Compiled) {
+        let accounts = find_accounts(compiled);
+        if accounts.is_empty() {
+            return;
+        }
+
+        for Participant { catalog, extras } in &mut self.participants {
+            // A file logs in to the user of its own host, even if other hosts have the same user.
+            let is_own_user = |entry: &Entry| {
+                let writes = entry.resource.behavior().effects().writes;
+                writes.iter().any(|effect| matches!(effect, Effect::User(_))) && catalog.entry(&entry.id).is_some()
+            };
+            let is_shared = |secret: &SecretSource| {
+                let mut accounts = accounts.get(secret).into_iter().flatten();
+                accounts.any(|(host, entry)| *host.name() != catalog.host && !is_own_user(entry))
+            };
+            let own = catalog.resources().flat_map(Entry::stored_secrets);
+            extras.shared_secrets = own.filter(is_shared).collect_tree();
+        }
+    }
+
     /// Lets the selected hosts ask their servers. A server outside of the selection becomes a supporting host.
     pub(super) fn add_servers(&mut self, compiled: &Compiled, selected: &[&CompiledHost]) {
         let mut servers = BTreeMap::<SecretSource, Vec<Server<'_>>>::new();
@@ -84,6 +109,28 @@ impl Roster<'_> {
             .logins
             .insert(key, others.iter().map(|entry| entry.id.clone()).collect_tree());
     }
+}
+
+/// Returns the resources that can give each secret to an account before a turn or a restart fails.
+fn find_accounts(compiled: &Compiled) -> BTreeMap<SecretSource, Vec<(&CompiledHost, &Entry)>> {
+    let with_server: BTreeSet<_> = (compiled.hosts.iter())
+        .flat_map(|host| host.accepted_secrets().into_keys())
+        .collect_tree();
+
+    let mut accounts = BTreeMap::<_, Vec<_>>::new();
+    for host in &compiled.hosts {
+        for entry in host.catalog.resources() {
+            let may_receive = |secret: &SecretSource| match leader_moment(&host.catalog, entry) {
+                Some(moment) => moment == Moment::BeforeUpdate,
+                // The command waits for the server of the secret, so it only logs in.
+                None => entry.as_kind::<Command>().is_none() || !with_server.contains(secret),
+            };
+            for secret in secrets_of_account(entry).into_iter().filter(may_receive) {
+                accounts.entry(secret).or_default().push((host, entry));
+            }
+        }
+    }
+    accounts
 }
 
 fn can_reach(client: &CompiledHost, server: &CompiledHost) -> bool {

@@ -133,6 +133,9 @@ impl<'c> Roster<'c> {
     /// observed values, or needs them for a rolling update.
     pub(crate) fn new(compiled: &Compiled, selected: &[&'c CompiledHost], mode: Mode, settings: &RunSettings) -> Self {
         let mut roster = Self::new_without_exports(selected.iter().map(|host| &host.catalog), mode, settings);
+        if mode == Mode::Apply {
+            roster.add_shared_secrets(compiled);
+        }
         if roster.phases.is_empty() || settings.is_deployment {
             roster.derive_exports();
             return roster;
@@ -152,7 +155,9 @@ impl<'c> Roster<'c> {
         for participant in &mut roster.participants {
             participant.extras.turns = turns.remove(participant.name());
             if let Some(updates) = &mut participant.extras.turns {
-                participant.extras.reverts_failed_turns = mode == Mode::Apply && !settings.turns.keeps_failed;
+                participant.extras.skips_turns = mode == Mode::Apply && settings.turns.is_disabled;
+                participant.extras.reverts_failed_turns =
+                    mode == Mode::Apply && !settings.turns.is_disabled && !settings.turns.keeps_failed;
                 add_triggers_to_updates(updates, &participant.catalog);
             }
             if settings.lacks_secrets {

@@ -6,7 +6,7 @@
 
 use super::Outbox;
 use super::batches::{Member, UpdateHost, UpdateState};
-use super::leaders::Election;
+use super::leaders::{Election, updates_for_elections};
 use crate::agent::Mode;
 use crate::collect::CollectTree as _;
 use crate::compile::{Compiled, CompiledHost};
@@ -14,6 +14,7 @@ use crate::converge::{Event, PlannedTurn, TurnOutcome, TurnResult, Wait, WaitRea
 use crate::model::run::turns::{DenialReason, Health, Moment, RoleProgress, RoleStatus, TurnReply, TurnStatus};
 use crate::model::run::updates::{DrainTarget, HostUpdates};
 use crate::words::{HostName, fold_names};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Command-line options for rolling updates.
@@ -74,12 +75,17 @@ impl TurnScheduler {
         mode: Mode,
         options: &RollingUpdateOptions,
     ) -> (Self, BTreeMap<HostName, HostUpdates>) {
-        if options.is_disabled || compiled.updates.is_empty() {
+        let updates = match (options.is_disabled, mode) {
+            (false, _) => Cow::Borrowed(&compiled.updates),
+            (true, Mode::Apply) => Cow::Owned(updates_for_elections(compiled)),
+            (true, _) => Cow::default(),
+        };
+        if updates.is_empty() {
             return Default::default();
         }
         let positions: BTreeMap<&HostName, usize> =
             compiled.hosts.iter().map(CompiledHost::name).zip(0..).collect_tree();
-        let mut hosts: Vec<_> = compiled.updates.iter().collect();
+        let mut hosts: Vec<_> = updates.iter().collect();
         hosts.sort_by_key(|(name, _)| positions.get(name));
         let mut state = UpdateState::new(&hosts, options.clone());
         let selected: BTreeSet<usize> = selected

@@ -189,6 +189,12 @@ impl FakeCluster {
         self
     }
 
+    /// Changes all hosts at once in the next run, like `--no-rolling`.
+    pub const fn no_rolling(&mut self) -> &mut Self {
+        self.settings.turns.is_disabled = true;
+        self
+    }
+
     /// Pauses the rolling updates of the next run after this many batches, like `--pause-after`.
     ///
     /// # Panics

@@ -4,6 +4,7 @@ use super::{BROKEN_VERSION, Front, QUORUM, RoleSettings, Store, VERSION, format_
 use crate::model::composition::{Part, part};
 use mesos_iac::prelude::*;
 use mesos_iac::testing::{FakeCluster, FakeRun};
+use mesos_iac::{CommandBuilder, Complete};
 
 /// Writes the version to `/before` and to `/after` on the leader. The failing version has no directory for them.
 fn leader_work(directory: &'static str) -> Part {
@@ -94,6 +95,35 @@ fn work_follows_a_leader_that_moves() {
     work.retain(|line| !line.contains("/leader"));
     assert_eq!(work, ["h1: file[/before]", "h1: file[/second]", "h3: file[/after]"]);
     assert_eq!(run.failures(), [""; 0]);
+}
+
+#[test]
+fn run_without_turns_still_elects_one_leader() {
+    let mut fake = FakeCluster::new(&definition("1", leader_work(""))).unwrap();
+    let all_work = ["h2: file[/before]", "h2: file[/second]", "h2: file[/after]"];
+    assert_eq!(work_of(&fake.leader("h2").no_rolling().apply()), all_work);
+
+    fake.redefine(&definition("2", leader_work(""))).unwrap();
+    let run = fake.no_rolling().apply();
+    assert_eq!((format_batches(&run), run.failures()), (String::new(), vec![]));
+    assert_eq!(work_of(&run), all_work);
+    assert_eq!(fake.apply().changes(), [""; 0]);
+
+    assert_failure(&installed().leader("h[1-2]").no_rolling().apply(), "several leaders");
+    let mut fake = installed();
+    fake.prepare("*", |system| system.with_command(["fake-leader-check"], 1));
+    assert_failure(&fake.no_rolling().apply(), "store has no leader");
+}
+
+#[test]
+fn run_without_turns_leaves_an_open_turn_open() {
+    let mut fake = installed();
+    fake.redefine(&definition(BROKEN_VERSION, leader_work(""))).unwrap();
+    fake.keep_failed().apply();
+
+    fake.redefine(&definition("2", leader_work(""))).unwrap();
+    assert_eq!(fake.no_rolling().apply().failures(), [""; 0]);
+    assert_eq!(format_batches(&fake.apply()), "h1");
 }
 
 #[test]
@@ -375,4 +405,60 @@ fn client_keeps_its_secret_if_the_server_fails() {
         assert_failure(&run, "the old secret stays");
         assert_eq!(run.changes(), [""; 0]);
     }
+}
+
+/// Returns the password in the file of the first host, after its turn has failed with a new one.
+fn password_after_failed_turn(declare: fn(&mut Cx<'_>, CommandBuilder<Complete>, &Secret)) -> String {
+    const WITH_PASSWORD: RoleSettings = RoleSettings {
+        extra: |cx| {
+            let users = cx.add(file("/users").content(Secret::<String>::from_env("PASSWORD")));
+            cx.add(service("store").running().restart_on(users));
+        },
+        ..QUORUM
+    };
+    let password: Secret = Secret::from_env("PASSWORD");
+    let cluster = |version| {
+        let own = password.clone();
+        let work = part("work", move |cx| {
+            let seed = command(["seed"]).private_variable("PASSWORD", own.clone());
+            declare(cx, seed.unless(["is-seeded"]), &own);
+        });
+        let members = hosts("h[1-3]").role(Store(WITH_PASSWORD)).role(work);
+        let cluster = Cluster::new("logins").set(VERSION, version);
+        cluster.hosts(members).build().unwrap()
+    };
+    let set_password = |fake: &mut FakeCluster, value: &'static str| {
+        fake.prepare("*", |system| system.with_secret(password.source().clone(), value));
+    };
+
+    let mut fake = FakeCluster::new(&cluster("1")).unwrap();
+    fake.prepare("*", |system| system.with_command(["is-seeded"], 0));
+    set_password(&mut fake, "first-password");
+    assert_eq!(fake.leader("h2").apply().failures(), [""; 0]);
+
+    fake.redefine(&cluster(BROKEN_VERSION)).unwrap();
+    set_password(&mut fake, "second-password");
+    assert_eq!(format_batches(&fake.apply()), "h1");
+    fake.host("h1").system().text("/users").unwrap()
+}
+
+#[test]
+fn failed_turn_restores_a_password_that_no_account_got() {
+    let after_update = password_after_failed_turn(|cx, seed, _| {
+        cx.on_leader_after_update(role::<Store>(), |cx| cx.add(seed));
+    });
+    let with_server = password_after_failed_turn(|cx, seed, password| {
+        cx.add(seed.after(role::<Store>()));
+        cx.accepts_secret(password);
+    });
+    assert_eq!([after_update, with_server], ["first-password"; 2]);
+}
+
+#[test]
+fn failed_turn_keeps_a_password_that_the_leader_has_set() {
+    let before_update = password_after_failed_turn(|cx, set, password| {
+        cx.on_leader_before_update(role::<Store>(), |cx| cx.add(set));
+        cx.accepts_secret(password);
+    });
+    assert_eq!(before_update, "second-password");
 }

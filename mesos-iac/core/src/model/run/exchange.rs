@@ -63,6 +63,12 @@ pub(crate) struct RunExtras {
     /// The keys of the values that this host sends as such a server, each with the resources that set the secret.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) logins: BTreeMap<String, BTreeSet<ResourceId>>,
+    /// Secrets of the catalog that accounts on other hosts receive.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) shared_secrets: BTreeSet<SecretSource>,
+    /// True if the host changes its roles without turns, and needs the scheduler only to find their leaders.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) skips_turns: bool,
     /// Resources that `--only` selects.
     pub(crate) only: Option<BTreeSet<ResourceId>>,
     /// True if the user did not select this host, and it takes part in the run only because selected hosts need it.
