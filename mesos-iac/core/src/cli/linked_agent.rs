@@ -65,7 +65,12 @@ impl ProgramBuild {
 
     fn run_cargo(&self, output: &Path) -> Result<(), CliError> {
         let name_of = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let start = std::env::var_os("CARGO_MANIFEST_DIR").map_or_else(|| self.profile.clone(), PathBuf::from);
+        let start = match std::env::var_os("CARGO_MANIFEST_DIR") {
+            Some(package) => PathBuf::from(package),
+            None if self.profile.ancestors().any(|it| it.join("Cargo.toml").exists()) => self.profile.clone(),
+            // `CARGO_TARGET_DIR` can lie outside of the project.
+            None => std::env::current_dir()?,
+        };
         let (project, name) = (Project::read_members(&start)?, name_of(&self.executable));
         let (manifest, option) = project.program(&name).ok_or_else(|| {
             CliError::failed(format!(

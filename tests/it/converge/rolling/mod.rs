@@ -236,7 +236,7 @@ fn failed_install_check_is_repeated_by_the_next_run() {
 #[test]
 fn excepted_resource_changes_without_a_turn() {
     let settings = RoleSettings {
-        update: || RollingUpdate::one_at_a_time().except(mesos_iac::ResourceId::new("core.file", "/note").unwrap()),
+        update: || RollingUpdate::one_at_a_time().except(resource::<File>("/note")),
         extra: |cx| {
             cx.add(file("/note").content("right"));
         },

@@ -159,6 +159,14 @@ pub fn resource<R: crate::model::Kind>(key: impl Into<String>) -> Reference<R> {
     }
 }
 
+impl<R> TryFrom<Reference<R>> for ResourceId {
+    type Error = NameError;
+
+    fn try_from(reference: Reference<R>) -> Result<Self, NameError> {
+        reference.id
+    }
+}
+
 impl<R> Dependencies for Reference<R> {
     fn add_to(self, list: &mut Vec<Dependency>) {
         list.push(Dependency::Id(self.id));

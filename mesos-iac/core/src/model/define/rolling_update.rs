@@ -65,7 +65,7 @@ pub struct RollingUpdate {
     install_checks: Vec<HostCheck>,
     effect: Option<String>,
     new_hosts_go_last: bool,
-    exempt: Vec<ResourceId>,
+    exempt: Vec<Result<ResourceId>>,
     members: Option<Members>,
     at: Location,
 }
@@ -200,9 +200,9 @@ impl RollingUpdate {
         self.new_hosts_last()
     }
 
-    /// Lets a resource of the role change without a turn.
-    pub fn except(mut self, resource: ResourceId) -> Self {
-        self.exempt.push(resource);
+    /// Lets a resource of the role change without a turn: `.except(resource::<File>("/etc/motd"))`.
+    pub fn except(mut self, resource: impl TryInto<ResourceId, Error: Into<Error>>) -> Self {
+        self.exempt.push(resource.try_into().map_err(Into::into));
         self
     }
 
@@ -256,7 +256,7 @@ impl RollingUpdate {
                 effect: self.effect,
                 new_hosts_go_last: self.new_hosts_go_last,
             },
-            exempt: self.exempt,
+            exempt: self.exempt.into_iter().collect::<Result<_>>()?,
             after: self.after,
             group: self.group,
             at: self.at,
