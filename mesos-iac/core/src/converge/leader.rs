@@ -98,6 +98,7 @@ impl<'c> Run<'c, '_> {
                 continue;
             };
             let (role, moment) = match reader.leader_query() {
+                Some(query) if extras.skips_turns && query.moment == Moment::Membership => continue,
                 Some(query) => (updates.iter().position(|it| it.role == query.role), query.moment),
                 None => (
                     updates.iter().position(|it| self.may_detect_leader(entry, it)),
@@ -226,7 +227,7 @@ impl<'c> Run<'c, '_> {
         let is_rejected =
             !self.turns.leader.is_leading() && leader_moment(self.values.catalog, entry) == Some(Moment::Membership);
         if is_rejected {
-            let reason = "a host that pulls cannot change the members; run `apply`";
+            let reason = "members change only in a rolling update; run `apply` without `--no-rolling`";
             self.finish_resource(index, entry, Outcome::Failed(reason.to_owned()), Duration::ZERO);
         }
         is_rejected
@@ -298,7 +299,8 @@ impl<'c> Run<'c, '_> {
     fn find_undone(&self, question: &Question<'c>, counts: impl Fn(&Entry) -> bool) -> Option<&'c ResourceId> {
         let is_undone = |entry: &&Entry| {
             let checked = || check(entry, &PlanningSystem(self.system), &self.context(entry), false).result;
-            let is_done = || matches!(checked(), Ok(Check::NoChange));
+            // A run without turns repairs hosts that may be unable to tell.
+            let is_done = || checked().map_or(self.exchange.extras().skips_turns, |it| matches!(it, Check::NoChange));
             let triggers = || entry.refresh_on.iter().map(|trigger| &trigger.on);
             self.store.ledger().owed.contains_key(&entry.id)
                 || triggers().any(|id| self.turns.gate.deferred.values().any(|other| other.id == *id))

@@ -159,7 +159,7 @@ impl<'c> Run<'c, '_> {
             return self.find_leader_work(catalog);
         }
         self.find_leader_work(catalog);
-        if self.store.unfinished_roles().is_damaged {
+        if self.store.unfinished_roles().is_damaged && !extras.skips_turns {
             self.emit(Event::Noted(
                 "turns.json in the stored state is unreadable, so each role gets a turn with its health checks"
                     .to_owned(),

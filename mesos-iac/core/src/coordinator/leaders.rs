@@ -31,11 +31,12 @@ pub(super) struct Election {
     leader: Option<(Member, BTreeSet<ResourceId>)>,
 }
 
-/// Returns the roles that have work for one host, without their drains and installation checks. A run without turns still
-/// needs their elections.
+/// Returns the roles that have work for their leader, without their drains and installation checks. A run without turns
+/// still needs their elections.
 pub(super) fn updates_for_elections(compiled: &Compiled) -> BTreeMap<HostName, HostUpdates> {
     let entries = compiled.hosts.iter().flat_map(|host| &host.catalog.entries);
     let queries = entries.filter_map(|entry| entry.as_kind::<ValueReader>()?.leader_query());
+    let queries = queries.filter(|query| query.moment != Moment::Membership);
     let with_work: BTreeSet<_> = queries.map(|query| &query.role).collect_tree();
 
     let mut all = compiled.updates.clone();
@@ -68,12 +69,17 @@ impl UpdateState {
         group.members.iter().any(|member| self.is_pending(*member))
     }
 
+    /// Returns whether the files that rely on the work have changed without waiting for it, as with `--no-rolling`.
+    fn is_urgent(&self, work: LeaderWork) -> bool {
+        self.options.is_disabled && work.moment == Moment::BeforeUpdate
+    }
+
     /// Returns whether the work comes before the next batch. `is_idle` is set if no host can ask for a turn.
     fn is_due(&self, work: LeaderWork, batch: &[usize], is_idle: bool) -> bool {
         let group = &self.groups[work.group];
         let mut earlier = group.predecessors.iter().map(|index| &self.groups[*index]);
         let is_over = !self.has_pending_member(group) && !earlier.any(|group| self.has_pending_member(group));
-        let is_idle = is_idle && self.polling_hosts().next().is_none();
+        let is_idle = is_idle && (self.is_urgent(work) || self.polling_hosts().next().is_none());
         if !work.moment.is_before_update() {
             return is_over || is_idle;
         }
@@ -151,6 +157,10 @@ impl Election {
         if self.work.moment == Moment::Observation {
             let has_moved = group.members.iter().any(|member| state.role(*member).had_turn);
             return (!has_moved || state.stop_reason(group).is_some()).then_some(LeaderResult::Done);
+        }
+
+        if state.is_urgent(self.work) {
+            return None;
         }
 
         let is_after = self.work.moment == Moment::AfterUpdate;

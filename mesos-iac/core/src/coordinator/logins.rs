@@ -7,7 +7,7 @@ use crate::converge::{leader_moment, secrets_of_account};
 use crate::kinds::Command;
 use crate::model::run::exchange::{RunExtras, ValueId};
 use crate::model::run::turns::Moment;
-use crate::model::{Effect, Entry, ValueReader};
+use crate::model::{Catalog, Effect, Entry, ValueReader};
 use crate::words::{ResourceId, SecretSource};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,22 +16,31 @@ use std::collections::{BTreeMap, BTreeSet};
 type Server<'c> = (&'c CompiledHost, BTreeSet<ResourceId>);
 
 impl Roster<'_> {
-    /// Tells each host which of its secrets go to accounts on other hosts, because no revert takes those back.
+    /// Tells each host which of its secrets other hosts may accept by the time that its turn or restart fails. No revert
+    /// takes such a secret back.
     pub(super) fn add_shared_secrets(&mut self, compiled: &Compiled) {
-        let accounts = find_accounts(compiled);
-        if accounts.is_empty() {
+        let mut accounts = BTreeMap::<_, Vec<_>>::new();
+        let mut servers = BTreeMap::<_, BTreeSet<_>>::new();
+        for host in &compiled.hosts {
+            for entry in host.catalog.resources() {
+                for secret in secrets_of_account(entry) {
+                    accounts.entry(secret).or_default().push((host, entry));
+                }
+            }
+            for secret in host.servers.keys() {
+                servers.entry(secret).or_default().insert(host.name());
+            }
+        }
+        if accounts.is_empty() && servers.is_empty() {
             return;
         }
 
         for Participant { catalog, extras } in &mut self.participants {
-            // A file logs in to the user of its own host, even if other hosts have the same user.
-            let is_own_user = |entry: &Entry| {
-                let writes = entry.resource.behavior().effects().writes;
-                writes.iter().any(|effect| matches!(effect, Effect::User(_))) && catalog.entry(&entry.id).is_some()
-            };
-            let is_shared = |secret: &SecretSource| {
-                let mut accounts = accounts.get(secret).into_iter().flatten();
-                accounts.any(|(host, entry)| *host.name() != catalog.host && !is_own_user(entry))
+            let is_shared = |secret: &SecretSource| match servers.get(secret) {
+                // A client has waited for its servers.
+                Some(hosts) if !hosts.contains(&catalog.host) => true,
+                hosts => (accounts.get(secret).into_iter().flatten())
+                    .any(|(host, account)| may_go_first(account, &host.catalog, catalog, hosts.is_some())),
             };
             let own = catalog.resources().flat_map(Entry::stored_secrets);
             extras.shared_secrets = own.filter(is_shared).collect_tree();
@@ -111,26 +120,19 @@ impl Roster<'_> {
     }
 }
 
-/// Returns the resources that can give each secret to an account before a turn or a restart fails.
-fn find_accounts(compiled: &Compiled) -> BTreeMap<SecretSource, Vec<(&CompiledHost, &Entry)>> {
-    let with_server: BTreeSet<_> = (compiled.hosts.iter())
-        .flat_map(|host| host.accepted_secrets().into_keys())
-        .collect_tree();
-
-    let mut accounts = BTreeMap::<_, Vec<_>>::new();
-    for host in &compiled.hosts {
-        for entry in host.catalog.resources() {
-            let may_receive = |secret: &SecretSource| match leader_moment(&host.catalog, entry) {
-                Some(moment) => moment == Moment::BeforeUpdate,
-                // The command waits for the server of the secret, so it only logs in.
-                None => entry.as_kind::<Command>().is_none() || !with_server.contains(secret),
-            };
-            for secret in secrets_of_account(entry).into_iter().filter(may_receive) {
-                accounts.entry(secret).or_default().push((host, entry));
-            }
-        }
+/// Returns whether an account in the catalog `other` can get a secret before the files in `own`, which log in to it.
+/// `is_server` is set if those files make their host accept the secret.
+fn may_go_first(account: &Entry, other: &Catalog, own: &Catalog, is_server: bool) -> bool {
+    let is_also_own = || own.entry(&account.id).is_some();
+    let is_user = || (account.resource.behavior().effects().writes.iter()).any(|it| matches!(it, Effect::User(_)));
+    match leader_moment(other, account) {
+        _ if other.host == own.host => false,
+        Some(moment) => moment == Moment::BeforeUpdate || !is_also_own(),
+        // The command only logs in, or sets the secret of its own host.
+        None if is_server && account.as_kind::<Command>().is_some() => false,
+        // A file logs in to the user of its own host, even if other hosts have the same user.
+        None => !(is_user() && is_also_own()),
     }
-    accounts
 }
 
 fn can_reach(client: &CompiledHost, server: &CompiledHost) -> bool {

@@ -116,6 +116,21 @@ fn run_without_turns_still_elects_one_leader() {
 }
 
 #[test]
+fn run_without_turns_works_on_the_leader_despite_a_lost_host() {
+    let run = installed().disconnect("h3").no_rolling().apply();
+    assert_eq!(work_of(&run), ["h2: file[/before]", "h2: file[/second]"]);
+}
+
+#[test]
+fn run_without_turns_changes_no_members() {
+    assert_failure(
+        &with_members("h1\nh2\n").no_rolling().apply(),
+        "members change only in a rolling update",
+    );
+    assert_eq!(with_members("h1\nh2\nh4\n").no_rolling().apply().failures(), [""; 0]);
+}
+
+#[test]
 fn run_without_turns_leaves_an_open_turn_open() {
     let mut fake = installed();
     fake.redefine(&definition(BROKEN_VERSION, leader_work(""))).unwrap();
@@ -407,15 +422,19 @@ fn client_keeps_its_secret_if_the_server_fails() {
     }
 }
 
-/// Returns the password in the file of the first host, after its turn has failed with a new one.
-fn password_after_failed_turn(declare: fn(&mut Cx<'_>, CommandBuilder<Complete>, &Secret)) -> String {
-    const WITH_PASSWORD: RoleSettings = RoleSettings {
-        extra: |cx| {
-            let users = cx.add(file("/users").content(Secret::<String>::from_env("PASSWORD")));
-            cx.add(service("store").running().restart_on(users));
-        },
-        ..QUORUM
-    };
+/// Declares a command that has the password.
+type PasswordUse = fn(&mut Cx<'_>, CommandBuilder<Complete>, &Secret);
+
+const WITH_PASSWORD: RoleSettings = RoleSettings {
+    extra: |cx| {
+        let users = cx.add(file("/users").content(Secret::<String>::from_env("PASSWORD")));
+        cx.add(service("store").running().restart_on(users));
+    },
+    ..QUORUM
+};
+
+/// Returns the password in the file of `failing`, after its turn has failed with a new one.
+fn password_after_failed_turn(failing: &str, declare: PasswordUse) -> String {
     let password: Secret = Secret::from_env("PASSWORD");
     let cluster = |version| {
         let own = password.clone();
@@ -424,8 +443,16 @@ fn password_after_failed_turn(declare: fn(&mut Cx<'_>, CommandBuilder<Complete>,
             declare(cx, seed.unless(["is-seeded"]), &own);
         });
         let members = hosts("h[1-3]").role(Store(WITH_PASSWORD)).role(work);
-        let cluster = Cluster::new("logins").set(VERSION, version);
-        cluster.hosts(members).build().unwrap()
+        let client = host("web").role(Front(RoleSettings {
+            update: super::AFTER_STORE.update,
+            ..WITH_PASSWORD
+        }));
+        let (members, client) = match failing {
+            "web" => (members, client.set(VERSION, version)),
+            _ => (members.set(VERSION, version), client),
+        };
+        let cluster = Cluster::new("logins").set(VERSION, "1");
+        cluster.hosts(members).hosts(client).build().unwrap()
     };
     let set_password = |fake: &mut FakeCluster, value: &'static str| {
         fake.prepare("*", |system| system.with_secret(password.source().clone(), value));
@@ -438,27 +465,39 @@ fn password_after_failed_turn(declare: fn(&mut Cx<'_>, CommandBuilder<Complete>,
 
     fake.redefine(&cluster(BROKEN_VERSION)).unwrap();
     set_password(&mut fake, "second-password");
-    assert_eq!(format_batches(&fake.apply()), "h1");
-    fake.host("h1").system().text("/users").unwrap()
+    assert!(format_batches(&fake.apply()).ends_with(failing));
+    fake.host(failing).system().text("/users").unwrap()
 }
+
+const AFTER_UPDATE: PasswordUse = |cx, seed, _| {
+    cx.on_leader_after_update(role::<Store>(), |cx| cx.add(seed));
+};
+
+const ON_SERVER: PasswordUse = |cx, seed, password| {
+    cx.add(seed.after(role::<Store>()));
+    cx.accepts_secret(password);
+};
 
 #[test]
 fn failed_turn_restores_a_password_that_no_account_got() {
-    let after_update = password_after_failed_turn(|cx, seed, _| {
-        cx.on_leader_after_update(role::<Store>(), |cx| cx.add(seed));
-    });
-    let with_server = password_after_failed_turn(|cx, seed, password| {
-        cx.add(seed.after(role::<Store>()));
-        cx.accepts_secret(password);
-    });
-    assert_eq!([after_update, with_server], ["first-password"; 2]);
+    for declare in [AFTER_UPDATE, ON_SERVER] {
+        assert_eq!(password_after_failed_turn("h1", declare), "first-password");
+    }
 }
 
 #[test]
 fn failed_turn_keeps_a_password_that_the_leader_has_set() {
-    let before_update = password_after_failed_turn(|cx, set, password| {
+    let before_update = password_after_failed_turn("h1", |cx, set, password| {
         cx.on_leader_before_update(role::<Store>(), |cx| cx.add(set));
         cx.accepts_secret(password);
     });
     assert_eq!(before_update, "second-password");
+}
+
+#[test]
+fn failed_turn_of_a_client_keeps_the_password_of_its_server() {
+    let only_in_file: PasswordUse = |cx, _, password| cx.accepts_secret(password);
+    for declare in [AFTER_UPDATE, ON_SERVER, only_in_file] {
+        assert_eq!(password_after_failed_turn("web", declare), "second-password");
+    }
 }
