@@ -413,17 +413,20 @@ impl UpdateState {
         early
     }
 
-    /// Returns the hosts that only need to finish an interrupted turn in the groups of `candidates`. Such a host may
-    /// wait for a preceding update. A candidate that updates both roles in one turn would then wait for it forever,
-    /// because it counts as unavailable.
-    pub(super) fn interrupted_peers(&self, candidates: &[usize]) -> Vec<usize> {
+    /// Returns the hosts that only need to finish an interrupted turn, or to start, in the groups of `candidates`. Such
+    /// a host may wait for a preceding update. A candidate that updates both roles in one turn would then wait for it
+    /// forever, because it counts as unavailable or is missing from the quorum.
+    pub(super) fn blocking_peers(&self, candidates: &[usize]) -> Vec<usize> {
         let groups: BTreeSet<usize> = candidates
             .iter()
             .flat_map(|host| self.requested_groups(*host))
             .collect_tree();
-        let is_interrupted = |member| self.status(member).is_open && groups.contains(&self.role(member).group);
+        let is_blocking = |member| {
+            let status = self.status(member);
+            (status.is_open || status.is_new) && groups.contains(&self.role(member).group)
+        };
         self.hosts_requesting_turns()
-            .filter(|host| self.requested_members(*host).all(is_interrupted))
+            .filter(|host| self.requested_members(*host).all(is_blocking))
             .collect()
     }
 
@@ -533,6 +536,7 @@ impl UpdateState {
             }
             let (name, down) = (&group.name, self.describe_unavailable_hosts(group));
             Some(match capacity.spare {
+                0 if down.is_empty() => format!("{name} would lose its quorum; start its new members first"),
                 0 => format!("{name} would lose its quorum ({down}); repair these hosts first"),
                 _ => format!(
                     "{name} has reached its limit of {} unavailable ({down}); repair these hosts, or use `--allow-down`",

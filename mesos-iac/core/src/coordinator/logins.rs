@@ -16,8 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 type Server<'c> = (&'c CompiledHost, BTreeSet<ResourceId>);
 
 impl Roster<'_> {
-    /// Tells each host which of its secrets other hosts may accept by the time that its turn or restart fails. No revert
-    /// takes such a secret back.
+    /// Gives each host the list of its secrets that other hosts may accept by the time that its turn or restart fails.
+    /// No revert takes such a secret back.
     pub(super) fn add_shared_secrets(&mut self, compiled: &Compiled) {
         let mut accounts = BTreeMap::<_, Vec<_>>::new();
         let mut servers = BTreeMap::<_, BTreeSet<_>>::new();

@@ -288,7 +288,7 @@ impl TurnScheduler {
         let pollers: Vec<usize> = self.state.polling_hosts().collect();
         let mut batch = self.state.next_batch(candidates.clone());
         if batch.is_empty() && has_retried && pollers.is_empty() {
-            batch = self.state.next_batch(self.state.interrupted_peers(&candidates));
+            batch = self.state.next_batch(self.state.blocking_peers(&candidates));
         }
 
         self.election = Election::find_due(&self.state, &batch, candidates.is_empty());

@@ -715,6 +715,56 @@ fn groups_and_environments_have_separate_limits() {
 }
 
 #[test]
+fn new_member_starts_before_turns_that_need_its_vote() {
+    fn declare_members(cx: &mut Cx<'_>, path: &str) -> Handle<File> {
+        let members = cx.hosts_with::<Store>();
+        let names: Vec<_> = members.iter().map(|it| it.name().to_string()).collect();
+        cx.add(file(path).content(names.join(" ")))
+    }
+    // On the old hosts, each role needs a file that only the turn of the other one changes.
+    let front = RoleSettings {
+        extra: |cx| {
+            declare_members(cx, "/etc/members-of-front");
+            cx.add(
+                service("front")
+                    .running()
+                    .after(resource::<File>("/etc/members-of-store")),
+            );
+        },
+        ..ONE_AT_A_TIME
+    };
+    let store = RoleSettings {
+        update: || {
+            let update = RollingUpdate::new(MaxUnavailable::OneWithQuorum).after::<Front>();
+            update.new_hosts_last()
+        },
+        extra: |cx| {
+            declare_members(cx, "/etc/members-of-store");
+            cx.add(
+                service("store")
+                    .running()
+                    .after(resource::<File>("/etc/members-of-front")),
+            );
+        },
+    };
+    let cluster = |names| {
+        let members = hosts(names).role(Front(front)).role(Store(store));
+        Cluster::new("replacement")
+            .set(VERSION, "1")
+            .hosts(members)
+            .build()
+            .unwrap()
+    };
+    let mut fake = FakeCluster::new(&cluster("h[1-3]")).unwrap();
+    assert_eq!(fake.apply().failures(), [""; 0]);
+
+    let run = fake.redefine(&cluster("h[1,3,5]")).unwrap().apply();
+    assert_eq!(run.failures(), [""; 0]);
+    assert_eq!(format_batches(&run), "h5|h1|h1|h3|h3");
+    assert_eq!(fake.apply().changes(), [""; 0]);
+}
+
+#[test]
 fn saved_plan_can_be_paused_and_continued() {
     let lab = Lab::of_cluster("ordinary");
     let run = |line: &str, release: u8| {
