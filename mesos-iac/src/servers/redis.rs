@@ -173,7 +173,8 @@ impl Declares for Redis {
                 .after(config),
         );
         let unit = service("redis-server").enabled().running().listens_on(port);
-        let unit = cx.add(unit.restart_on((config, include)));
+        // The clients on this host get a new password only after the restart has succeeded.
+        let unit = cx.add(unit.restart_on((config, include)).immediately());
         cx.accepts_secret(&self.password);
         if cx.has_role::<Backups>() {
             let script = file(SNAPSHOT_SCRIPT).content(include_str!("scripts/redis-snapshot.sh"));

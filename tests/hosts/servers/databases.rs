@@ -313,6 +313,7 @@ fn clients_keep_password_until_server_has_new_one(host: &Host<'_>) {
     let assert_in_force = |password: &str| {
         for client in &clients {
             for app in ["orders", "blog", "sessions"] {
+                client.sh(&format!("grep -q {password} /etc/apps/{app}.env"));
                 client.sh(&format!(
                     "grep -qz PASSWORD={password} /proc/{}/environ",
                     client.pid_of(app).trim()
@@ -326,7 +327,9 @@ fn clients_keep_password_until_server_has_new_one(host: &Host<'_>) {
     with("old-sesame").apply();
 
     let typos = "postgres work_mem=lots\nmariadb no_such_option=1\nredis maxmemory=lots";
-    with("new-sesame").entries(typos).fails("logins of");
+    with("new-sesame")
+        .entries(typos)
+        .fails("runs with its previous settings");
     assert_in_force("old-sesame");
 
     with("new-sesame").converge();
