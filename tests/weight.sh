@@ -13,5 +13,5 @@ weigh() {
     ((size <= $1)) || { echo 'weight: the agent is too large' >&2 && exit 1; }
 }
 
-weigh 15850 cat
+weigh 15580 cat
 weigh 7070 gzip -6
