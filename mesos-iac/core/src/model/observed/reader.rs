@@ -14,7 +14,7 @@ use crate::model::{
 };
 use crate::words::{AbsPath, HostName, SecretText, ValueRef};
 use mesos_iac_macros::Resource;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// End of the message for a value whose file is missing in a sandbox.
 pub(crate) const TRY_VALUE_HINT: &str = "create the file there to try a value";
@@ -60,9 +60,15 @@ pub(crate) struct LeaderQuery {
     /// Qualified name of the role.
     pub(crate) role: String,
     pub(crate) moment: Moment,
+    #[serde(deserialize_with = "read_checks")]
     pub(crate) checks: Vec<CompiledHostCheck>,
     /// The units of the role's services.
     pub(crate) units: Vec<String>,
+}
+
+/// Reuses the code that reads checks from a request. A second copy for the deserializer of kinds would enlarge the agent.
+fn read_checks<'de, D: Deserializer<'de>>(input: D) -> std::result::Result<Vec<CompiledHostCheck>, D::Error> {
+    serde_json::from_value(Deserialize::deserialize(input)?).map_err(serde::de::Error::custom)
 }
 
 impl LeaderQuery {
