@@ -3,6 +3,7 @@
 //! `Iterator::collect` sorts the items first, and compiles a whole sorting algorithm for each type of iterator. Hundreds
 //! of such copies would enlarge the agent and slow down each build.
 
+use serde_json::{Map, Value as Json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The replacement of `collect` for B-trees, also inside a `Result` or an `Option`.
@@ -47,6 +48,17 @@ impl<K: Ord, V> Tree<(K, V)> for BTreeMap<K, V> {
     }
 
     fn add(&mut self, (key, value): (K, V)) -> bool {
+        self.insert(key, value);
+        true
+    }
+}
+
+impl Tree<(String, Json)> for Map<String, Json> {
+    fn empty() -> Self {
+        Self::new()
+    }
+
+    fn add(&mut self, (key, value): (String, Json)) -> bool {
         self.insert(key, value);
         true
     }

@@ -2,10 +2,20 @@
 
 use std::cmp::Ordering;
 
-/// The replacements of `sort_by` and `sort_by_key` in code that runs on hosts. Equal items keep their order.
-pub(crate) trait OrderBy<T> {
+/// The replacements of `sort`, `sort_by` and `sort_by_key` in code that runs on hosts. Equal items keep their order.
+pub trait OrderBy<T> {
+    /// Sorts with a comparison.
     fn order_by(&mut self, compare: impl Fn(&T, &T) -> Ordering);
 
+    /// Sorts in ascending order.
+    fn order(&mut self)
+    where
+        T: Ord,
+    {
+        self.order_by(T::cmp);
+    }
+
+    /// Sorts by a key, which is computed for each comparison.
     fn order_by_key<K: Ord>(&mut self, key: impl Fn(&T) -> K) {
         self.order_by(|one, two| key(one).cmp(&key(two)));
     }

@@ -5,6 +5,7 @@ use super::not_served::NotServed;
 use super::options::{Options, Timeout};
 use super::tasks::{ServicePort, Tasks};
 use mesos_iac_core::__private::CollectTree as _;
+use mesos_iac_core::__private::OrderBy as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
@@ -266,7 +267,7 @@ fn find_host_name_owners<'t>(
     }
 
     let mut owners = BTreeMap::new();
-    claims.sort_by_key(|(rank, ..)| *rank);
+    claims.order_by_key(|(rank, ..)| *rank);
     for (_, name, service) in claims {
         owners.entry(name).or_insert(service);
     }

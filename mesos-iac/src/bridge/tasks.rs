@@ -1,4 +1,5 @@
 use super::not_served::{MAX_NAME_CHARS, NotServed};
+use mesos_iac_core::__private::OrderBy as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
@@ -153,7 +154,7 @@ pub(super) fn add_service_port<'a>(
 
 impl Tasks {
     pub(super) fn sort_service_ports(&mut self) {
-        self.services.sort_by(|a, b| (&a.app, a.index).cmp(&(&b.app, b.index)));
+        self.services.order_by(|a, b| (&a.app, a.index).cmp(&(&b.app, b.index)));
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::model::{Error, HttpAnswer, HttpChange, HttpQuestion, ReadSystem, Result, System};
 use crate::words::{SECRET_FIELD, Secret};
+use mesos_iac_core::__private::CollectTree as _;
 use mesos_iac_core::internal::visible;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -148,7 +149,7 @@ pub(super) fn reveal_secrets(json: &Json, system: &dyn ReadSystem) -> Result<Jso
             let fields = map
                 .iter()
                 .map(|(name, value)| Ok((name.clone(), reveal_secrets(value, system)?)));
-            Json::Object(fields.collect::<Result<_>>()?)
+            Json::Object(fields.collect_tree::<Result<_>>()?)
         }
         Json::Array(items) => {
             let items = items.iter().map(|item| reveal_secrets(item, system));

@@ -7,6 +7,8 @@
 
 use crate::model::{Diff, Shown};
 use crate::words::SECRET_FIELD;
+use mesos_iac_core::__private::CollectTree as _;
+use mesos_iac_core::__private::OrderBy as _;
 use serde_json::Value as Json;
 
 /// Maps that the definition replaces completely: entries that are missing in the desired map are removed.
@@ -354,8 +356,8 @@ fn sort_fields(json: &Json) -> Json {
                 .iter()
                 .map(|(name, value)| (name.clone(), sort_fields(value)))
                 .collect();
-            fields.sort_by(|(a, _), (b, _)| a.cmp(b));
-            Json::Object(fields.into_iter().collect())
+            fields.order_by(|(a, _), (b, _)| a.cmp(b));
+            Json::Object(fields.into_iter().collect_tree())
         }
         Json::Array(items) => Json::Array(items.iter().map(sort_fields).collect()),
         other => other.clone(),

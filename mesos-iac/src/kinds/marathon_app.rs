@@ -556,7 +556,7 @@ fn build_complete_update(desired: &Map<String, Json>, current: &Json) -> Json {
     let mut app: Map<String, Json> = fields
         .filter(|(name, value)| is_repeated(name, value))
         .map(|(name, value)| (name.clone(), value.clone()))
-        .collect();
+        .collect_tree();
     app.extend(desired.clone());
     let uses_host_network = uses_host_network(&Json::Object(app.clone()));
     for (name, old_name) in RENAMED_FIELDS {

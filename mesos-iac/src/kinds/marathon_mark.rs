@@ -1,6 +1,7 @@
 //! The label in which `deploy` records the optional settings that the definition of an app has. A setting that leaves
 //! the definition then gets its default again, while a setting from elsewhere stays.
 
+use mesos_iac_core::__private::OrderBy as _;
 use serde_json::Value as Json;
 
 /// The value has words such as `mem`, `healthChecks.intervalSeconds`, and `8080` for a service port.
@@ -60,7 +61,7 @@ impl AppMark {
         }
         words.extend(service_ports(app).iter().filter(|port| **port != 0).map(u64::to_string));
 
-        words.sort();
+        words.order();
         Self(words.join(" "))
     }
 

@@ -1,5 +1,6 @@
 use super::protocol::{Hello, Refusal};
 use crate::model::{DeclaredFacts, registry};
+use crate::sort::OrderBy as _;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ pub const GREETING: &[u8] = b"\n\0mesos-iac agent\0\n";
 /// Returns a digest of resource kinds and their versions. Programs with the same digest support the same kinds.
 fn kinds_digest<'a>(kinds: impl IntoIterator<Item = (&'a str, u32)>) -> String {
     let mut sorted: Vec<(&str, u32)> = kinds.into_iter().collect();
-    sorted.sort_unstable();
+    sorted.order();
     let mut digest = Sha256::new();
     for (name, version) in sorted {
         digest.update(name);

@@ -4,6 +4,7 @@ use super::call_kind::call_kind_catching_panics;
 use super::types::PlannedTransaction;
 use crate::kinds::Package;
 use crate::model::{Catalog, Check, Diff, Edge, Entry, PackageChange, PackageRequest, ReadSystem, SystemError, Work};
+use crate::sort::OrderBy as _;
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -81,7 +82,7 @@ impl<'c> TransactionForecast<'c> {
                     };
                     let is_new = |change: &&PackageChange| !known.contains(change) && !is_asked(change);
                     transaction.along = prediction.changes.iter().filter(is_new).cloned().collect();
-                    transaction.along.sort();
+                    transaction.along.order();
                     known = prediction.changes;
                 }
                 Err(error) => transaction.unknown = Some(error.to_string()),

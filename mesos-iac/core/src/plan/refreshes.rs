@@ -3,6 +3,7 @@
 use super::call_kind::call_kind_catching_panics;
 use super::types::{Certainty, Planned, PlannedRefresh};
 use crate::model::{AfterFailure, Diff, Entry, OwedRefresh, ReadSystem, RefreshAction, Timing};
+use crate::sort::OrderBy as _;
 use crate::words::ResourceId;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -233,7 +234,7 @@ impl<'c> Predictions<'c> {
                 Ok(None) | Err(_) => {}
             }
         }
-        because.sort();
+        because.order();
         because.dedup();
         Some(PlannedRefresh {
             target: entry.id.clone(),

@@ -3,6 +3,7 @@
 
 use super::disk::{io_error, sync_parent_directory};
 use crate::model::run::written::{WRITTEN_FILE, WrittenFiles};
+use crate::sort::OrderBy as _;
 use crate::words::AbsPath;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write as _};
@@ -155,7 +156,7 @@ fn add_later_version(file: &Path, first: &Path) -> io::Result<PathBuf> {
         .flatten()
         .filter_map(parse)
         .collect();
-    numbers.sort_unstable();
+    numbers.order();
 
     let newest = version(numbers.last().map_or(1, |last| last.saturating_add(1)));
     fs::rename(file, &newest)?;

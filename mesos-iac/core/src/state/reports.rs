@@ -3,6 +3,7 @@
 use super::disk::{self, io_error};
 use super::error::StateError;
 use super::owner;
+use crate::sort::OrderBy as _;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -102,7 +103,7 @@ impl Reports {
             read => read.map_err(|error| io_error("read", &self.directory, &error))?,
         };
         names.retain(|name| Path::new(name).extension().is_some_and(|extension| extension == "json"));
-        names.sort_unstable();
+        names.order();
         Ok(names)
     }
 

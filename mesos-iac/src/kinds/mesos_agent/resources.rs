@@ -1,5 +1,6 @@
 use super::{GrammarError, RoleName, Scalar, Value, attributes};
 use mesos_iac_core::__private::CollectTree as _;
+use mesos_iac_core::__private::OrderBy as _;
 use serde_json::{Value as Json, json};
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -324,7 +325,7 @@ fn reject_overlaps(text: &str) -> Result<(), String> {
     let number = |text: &str| text.parse::<u64>().unwrap_or(0);
     let ranges = content.split(',').filter_map(|range| range.split_once('-'));
     let mut ranges: Vec<(u64, u64)> = ranges.map(|(begin, end)| (number(begin), number(end))).collect();
-    ranges.sort_unstable();
+    ranges.order();
     match ranges.windows(2).find(|pair| pair[1].0 <= pair[0].1) {
         Some(pair) => Err(format!(
             "the ranges {}-{} and {}-{} overlap",

@@ -1,5 +1,6 @@
 use super::GrammarError;
 use mesos_iac_core::__private::CollectTree as _;
+use mesos_iac_core::__private::OrderBy as _;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -98,7 +99,7 @@ impl Value {
                 "reversed range `{start}-{end}`: write `{end}-{start}`"
             )));
         }
-        ranges.sort_unstable();
+        ranges.order();
         Ok(Self::Ranges(merge_sorted_ranges(ranges)))
     }
 
@@ -215,7 +216,7 @@ fn merge_sorted_ranges(ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
 /// Returns the union of two lists of ranges.
 pub(super) fn union(a: &[(u64, u64)], b: &[(u64, u64)]) -> Vec<(u64, u64)> {
     let mut ranges = [a, b].concat();
-    ranges.sort_unstable();
+    ranges.order();
     merge_sorted_ranges(ranges)
 }
 

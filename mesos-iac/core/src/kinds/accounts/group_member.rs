@@ -1,5 +1,6 @@
 use crate::kinds::prelude::*;
 use crate::model::AccountChange;
+use crate::sort::OrderBy as _;
 
 /// Ensures that a user is a member of a group. Keeps the user's other groups.
 ///
@@ -95,7 +96,7 @@ impl Converge for GroupMember {
         let mut groups = account.ok_or_else(|| missing_account_error(system, &self.user))?.groups;
         groups.retain(|group| *group != self.group);
         groups.extend(self.present.then(|| self.group.clone()));
-        groups.sort();
+        groups.order();
         let change = AccountChange {
             groups: Some(groups),
             ..AccountChange::default()

@@ -1,6 +1,7 @@
 //! Creates missing home directories. `useradd` does that only for new users.
 
 use crate::kinds::prelude::*;
+use crate::sort::OrderBy as _;
 
 /// Directory with the initial files of a home directory.
 const SKELETON: &str = "/etc/skel";
@@ -34,7 +35,7 @@ pub(super) fn create(system: &dyn System, user: &str) -> Result<()> {
     }
     let home = AbsPath::new(&account.home)?;
     let mut above: Vec<AbsPath> = home.ancestors().filter(|above| *above != home).collect();
-    above.sort();
+    above.order();
     for directory in above {
         if system.entry(&system.resolve(&directory)?)?.is_none() {
             system.create_directory(&directory, &PathAttributes::default())?;

@@ -6,6 +6,7 @@ use super::password::{PASSWORD_PROPERTY, Password, hash_of};
 use crate::kinds::prelude::*;
 use crate::model::hooks::Adjuster;
 use crate::model::{AccountChange, Observed};
+use crate::sort::OrderBy as _;
 use std::any::Any;
 
 /// Ensures that a user exists with the given ID, groups, home directory and shell.
@@ -94,7 +95,7 @@ impl UserBuilder {
     pub fn groups<'a>(mut self, groups: impl IntoIterator<Item = &'a str>) -> Self {
         let names: Result<Vec<String>> = groups.into_iter().map(validate_account_name).collect();
         self.resource.groups = self.deferred_error.catch(names).map(|mut names| {
-            names.sort();
+            names.order();
             names.dedup();
             names
         });
@@ -198,7 +199,7 @@ impl User {
         }
         let groups = self.groups.clone().map(|mut groups| {
             groups.extend(account.groups.iter().filter(|group| has_own_resource(group)).cloned());
-            groups.sort();
+            groups.order();
             groups.dedup();
             groups
         });

@@ -6,6 +6,7 @@ use super::sidecars::{compare_parents, has_outdated_namespace, restart_sidecars}
 use super::watch::{Goal, has_exited_successfully, health_status, is_paused, is_running};
 use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
+use crate::sort::OrderBy as _;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -336,7 +337,7 @@ impl ContainerBuilder {
     fn add_option_value(mut self, option: &str, value: impl Into<String>) -> Self {
         let values = self.settings.0.entry(option.to_owned()).or_default();
         values.push(value.into());
-        values.sort();
+        values.order();
         values.dedup();
         self
     }

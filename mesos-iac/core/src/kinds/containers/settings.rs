@@ -1,6 +1,7 @@
 //! Validates the declared options of a container and translates them to Docker API fields.
 
 use super::engine::{json_items, json_text, validate_image_name};
+use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -51,7 +52,9 @@ impl Settings {
     fn split_into_pairs(&self, option: &str, separator: char) -> Map<String, Value> {
         let values = self.all_values(option).iter();
         let pairs = values.map(|pair| pair.split_once(separator).unwrap_or((pair, "")));
-        pairs.map(|(name, value)| (name.to_owned(), value.into())).collect()
+        pairs
+            .map(|(name, value)| (name.to_owned(), value.into()))
+            .collect_tree()
     }
 
     pub(in crate::kinds) fn ports(&self) -> impl Iterator<Item = Port<'_>> {

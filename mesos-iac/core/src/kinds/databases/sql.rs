@@ -2,6 +2,7 @@
 //! print tab-separated rows.
 
 use crate::kinds::prelude::*;
+use crate::sort::OrderBy as _;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 use std::sync::{Arc, LazyLock};
@@ -25,7 +26,7 @@ impl Rows {
     fn parse(text: &str) -> Self {
         let columns = |line: &str| line.split('\t').map(str::to_owned).collect();
         let mut rows: Vec<Vec<String>> = text.lines().map(columns).collect();
-        rows.sort_unstable();
+        rows.order();
         Self(rows)
     }
 

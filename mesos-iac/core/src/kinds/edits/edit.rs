@@ -15,6 +15,7 @@ use crate::kinds::files::shared_config::SharedConfig;
 use crate::kinds::files::symlink::Symlink;
 use crate::kinds::prelude::*;
 use crate::model::{Catalog, Entry, SecretForm, StandIns, is_public};
+use crate::sort::OrderBy as _;
 use std::any::Any;
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
@@ -492,7 +493,7 @@ impl Edit {
             }
         }
 
-        keys.sort_unstable();
+        keys.order();
         keys.windows(2).all(|pair| !pair[1].starts_with(&pair[0]))
     }
 }

@@ -2,6 +2,7 @@ use super::firewall::{FirewallReload, format_range, normalize_network, parse_por
 use super::ufw::{CONFIG_FILE, DEFAULTS_FILE, RULE_FILES, all_rules_effect, is_enabled, is_running, prerequisites};
 use super::ufw_order;
 use crate::kinds::prelude::*;
+use crate::sort::OrderBy as _;
 
 /// Name of the diff property for the order of all declared rules.
 const ORDER_PROPERTY: &str = "order of the rules";
@@ -173,7 +174,7 @@ fn parse_ports(text: &str) -> Result<(String, Option<String>)> {
         None => (text, None),
     };
     let mut ranges = ports.split(',').map(parse_port_range).collect::<Result<Vec<_>>>()?;
-    ranges.sort_unstable();
+    ranges.order();
     let ranges: Vec<String> = ranges.into_iter().map(|range| format_range(range, ':')).collect();
     let ports = ranges.join(",");
     let separators = ports.matches([',', ':']).count();

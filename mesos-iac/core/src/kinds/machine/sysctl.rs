@@ -2,6 +2,7 @@ use crate::kinds::File;
 use crate::kinds::files::multi_file;
 use crate::kinds::files::rendered::root_owned_file;
 use crate::kinds::prelude::*;
+use crate::sort::OrderBy as _;
 use std::collections::BTreeMap;
 
 /// Directory in which the kernel exposes its parameters.
@@ -108,7 +109,7 @@ fn parse_ranges(list: &str) -> Option<Vec<(u64, u64)>> {
         Some((first.parse().ok()?, last.parse().ok()?))
     };
     let mut parts: Vec<(u64, u64)> = list.split(',').map(range).collect::<Option<_>>()?;
-    parts.sort_unstable();
+    parts.order();
     let mut joined: Vec<(u64, u64)> = Vec::new();
     for (first, last) in parts {
         match joined.last_mut() {

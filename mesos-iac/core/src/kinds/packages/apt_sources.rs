@@ -3,6 +3,7 @@
 
 use crate::collect::CollectTree as _;
 use crate::kinds::prelude::*;
+use crate::sort::OrderBy as _;
 use std::collections::BTreeMap;
 
 const SOURCES_DIRECTORY: &str = "/etc/apt/sources.list.d";
@@ -36,7 +37,7 @@ pub(super) fn reject_conflicts(system: &dyn ReadSystem, own: &AbsPath, text: &st
     }
     files.push((own.clone(), Some(text.to_owned())));
     // Use the same order as apt: `sources.list` stays first, and the other files follow alphabetically.
-    files[1..].sort();
+    files[1..].order();
     let mut sources = Vec::new();
     for (path, text) in files {
         let text = match text {

@@ -1,6 +1,7 @@
 use super::package::{depend_on_repositories, is_same_package};
 use crate::kinds::prelude::*;
 use crate::model::{PackageChange, PackageMaintenance};
+use crate::sort::OrderBy as _;
 use crate::words::check_rpm_name;
 
 /// Ensures that every installed package is at the newest version that the host's package lists offer.
@@ -70,7 +71,7 @@ impl PackageUpgrade {
 
 /// Returns a diff with one property for each package.
 pub(super) fn diff_from_package_changes(mut changes: Vec<PackageChange>) -> Diff {
-    changes.sort();
+    changes.order();
     changes.dedup();
     let mut diff = Diff::new();
     for PackageChange { name, from, to } in changes {
@@ -97,7 +98,7 @@ impl Converge for PackageUpgrade {
     fn completed(&self, owned: &OwnedPaths) -> Option<Box<dyn Resource>> {
         let fixed = owned.packages.iter().filter(|(_, is_fixed)| **is_fixed);
         let mut except: Vec<String> = fixed.map(|(name, _)| name).chain(&self.except).cloned().collect();
-        except.sort();
+        except.order();
         except.dedup();
         Some(Box::new(Self {
             except,

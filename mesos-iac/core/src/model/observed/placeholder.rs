@@ -1,5 +1,6 @@
 //! Placeholders, which represent observed values in ordinary strings.
 
+use crate::collect::CollectTree as _;
 use crate::model::hex;
 use crate::words::ValueRef;
 use serde_json::Value as Json;
@@ -56,10 +57,11 @@ pub(super) fn replace_in_json(json: Json, placeholder: &str, word: &str) -> Json
     match json {
         Json::String(text) => text.replace(placeholder, word).into(),
         Json::Array(items) => items.into_iter().map(replace).collect(),
-        Json::Object(map) => map
-            .into_iter()
-            .map(|(key, item)| (key.replace(placeholder, word), replace(item)))
-            .collect(),
+        Json::Object(map) => Json::Object(
+            map.into_iter()
+                .map(|(key, item)| (key.replace(placeholder, word), replace(item)))
+                .collect_tree(),
+        ),
         other => other,
     }
 }

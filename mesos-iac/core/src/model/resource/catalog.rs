@@ -5,6 +5,7 @@ use crate::model::{
     AfterFailure, Anchor, Branches, DeclaredFacts, Diff, Effect, FormedSecret, Kind, ReadSystem, RefreshAction,
     Resource, Retry, Timing, UnfitSecret,
 };
+use crate::sort::OrderBy as _;
 use crate::words::{AbsPath, HostName, Mode, ResourceId, SECRET_FIELD, Secret, SecretSource, SecretText, ValueRef};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
@@ -587,7 +588,7 @@ fn write_sorted_json(json: &Json, text: &mut Vec<u8>) -> Result<(), serde_json::
     match json {
         Json::Object(map) => {
             let mut fields: Vec<_> = map.iter().collect();
-            fields.sort_by_key(|(name, _)| *name);
+            fields.order_by_key(|(name, _)| *name);
             text.push(b'{');
             for (index, (name, value)) in fields.into_iter().enumerate() {
                 if index > 0 {

@@ -1,3 +1,4 @@
+use crate::collect::CollectTree as _;
 use crate::model::{Error, PathAttributes, Result};
 use crate::sort::OrderBy as _;
 use std::collections::BTreeMap;
@@ -45,7 +46,7 @@ impl Merge {
     {
         let agrees = |(key, value)| two.get(key).is_none_or(|other| other == value);
         self.require(name, one.iter().all(agrees));
-        one.clone().into_iter().chain(two.clone()).collect()
+        one.clone().into_iter().chain(two.clone()).collect_tree()
     }
 
     /// Combines the mode, the owner and the group of a path.

@@ -169,7 +169,7 @@ impl SecretIndex {
         let mut whole = vec![text.as_str(), text.trim()];
         whole.extend(lines.iter().copied().chain(embedded_passwords(&lines)));
         whole.retain(|pattern| !pattern.is_empty());
-        whole.sort_unstable();
+        whole.order();
         whole.dedup();
         self.whole
             .extend(whole.into_iter().map(|pattern| (pattern.to_owned(), owner)));

@@ -11,6 +11,7 @@ use super::{TemplateError, TemplateSource, custom_filters};
 use crate::model::define::member_data::rejecting_member_data;
 use crate::model::variables::VariableScope;
 use crate::model::{AttributeError, Content, Error, HostView, Result};
+use crate::sort::OrderBy as _;
 use mesos_iac_jinja::{Node, Program, Scope as _, Stop, is_built_in_variable, is_host_variable};
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -105,7 +106,7 @@ pub(super) fn host_variables(source: &TemplateSource, context: &[(&str, Json)]) 
                 .map(ToOwned::to_owned),
         );
     }
-    names.sort_unstable();
+    names.order();
     names.dedup();
     names
 }

@@ -1,5 +1,6 @@
 //! The facts of a host under Ansible's names.
 
+use crate::collect::CollectTree as _;
 use crate::model::saved_facts::InterfacePart;
 use crate::model::{
     DefaultRoute, Error, Family, HostFacts, HostView, InterfaceAddress, NetworkInterface, Os, Result, SelinuxState,
@@ -120,11 +121,12 @@ fn saved(facts: &HostFacts<'_>, name: &str) -> Option<Json> {
             .map(|disk| {
                 let rotational = u8::from(disk.is_rotational).to_string();
                 (
-                    disk.name.as_str(),
+                    disk.name.clone(),
                     json!({ "sectors": disk.size_bytes / 512, "rotational": rotational }),
                 )
             })
-            .collect(),
+            .collect_tree::<serde_json::Map<_, _>>()
+            .into(),
         "mounts" => facts
             .mounts()
             .iter()
@@ -203,7 +205,7 @@ fn python(host: &HostView<'_>, key: &str) -> Result<Option<Json>> {
                 .into_iter()
                 .zip(numbers)
                 .map(|(name, number)| (name.to_owned(), json!(number)))
-                .collect();
+                .collect_tree();
             parts.insert(
                 mesos_iac_jinja::ORDER_FIELD.to_owned(),
                 json!(["major", "minor", "micro"]),

@@ -287,7 +287,11 @@ impl<'w> HostVariables<'w> {
             Answer::Value(json) => Ok(json),
             Answer::Map => {
                 let entry = |key: &String| Ok((key.clone(), self.complete_value(&[path, &[key.as_str()]].concat())?));
-                self.keys(path)?.iter().map(entry).collect()
+                self.keys(path)?
+                    .iter()
+                    .map(entry)
+                    .collect_tree::<Result<_>>()
+                    .map(Json::Object)
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Parsers for `/etc/passwd`, `/etc/group` and `/etc/nsswitch.conf`.
 
+use crate::sort::OrderBy as _;
 use std::collections::HashMap;
 
 /// A line of `/etc/passwd`.
@@ -115,7 +116,7 @@ impl AccountTable<Group> {
             .iter()
             .filter(|group| group.members.iter().any(|member| member == user));
         let mut names: Vec<String> = groups.map(|group| group.name.clone()).collect();
-        names.sort_unstable();
+        names.order();
         names.dedup();
         names
     }

@@ -6,6 +6,7 @@ use super::convert::command;
 use super::process::{Call, Login};
 use super::root::Root;
 use crate::model::{Account, Ended, GroupEntry, SystemError};
+use crate::sort::OrderBy as _;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -66,7 +67,7 @@ impl Accounts {
     pub(super) fn group(&self, name: &str) -> Result<Option<GroupEntry>> {
         let group = self.find_group(name)?;
         Ok(group.map(|Group { gid, mut members, .. }| {
-            members.sort_unstable();
+            members.order();
             members.dedup();
             GroupEntry { gid, members }
         }))

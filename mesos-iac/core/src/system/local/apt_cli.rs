@@ -1,6 +1,7 @@
 //! Builds the arguments of apt-get and parses its output.
 
 use crate::model::{Output, PackageChange, PackageRequest, SystemError};
+use crate::sort::OrderBy as _;
 use crate::words::{check_package_name, check_package_version};
 
 /// Returns the apt-get argument that names a package and its requested version, if any.
@@ -159,7 +160,7 @@ pub(super) fn virtual_packages(output: &Output) -> Vec<(String, Vec<String>)> {
             let providers = lines.by_ref().take_while(|line| line.starts_with("  "));
             let providers = providers.filter_map(|line| line.split_whitespace().next());
             let mut providers: Vec<String> = providers.map(str::to_owned).collect();
-            providers.sort();
+            providers.order();
             providers.dedup();
             found.push((name.to_owned(), providers));
         }

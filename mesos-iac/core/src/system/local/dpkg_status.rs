@@ -1,5 +1,6 @@
 //! Parses dpkg's package database.
 
+use crate::sort::OrderBy as _;
 use std::collections::{BTreeMap, HashMap};
 
 /// A package in dpkg's database.
@@ -161,7 +162,7 @@ impl Packages {
             .iter()
             .filter(|(_, records)| records.iter().any(is_unfinished));
         let mut names: Vec<&str> = packages.map(|(name, _)| name.as_str()).collect();
-        names.sort_unstable();
+        names.order();
         names
     }
 }

@@ -1,6 +1,7 @@
 use super::convert;
 use super::root::Root;
 use crate::model::{Arch, Facts, Os, SystemError};
+use crate::sort::OrderBy as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 type Result<T> = std::result::Result<T, SystemError>;
@@ -94,7 +95,7 @@ fn parse_ipv4_addresses(fib_trie: &str) -> Vec<IpAddr> {
             addresses.extend(leaf);
         }
     }
-    addresses.sort_unstable();
+    addresses.order();
     addresses.dedup();
     addresses.into_iter().map(IpAddr::V4).collect()
 }
@@ -109,7 +110,7 @@ fn parse_ipv6_addresses(if_inet6: &str) -> Vec<IpAddr> {
         .filter_map(|word| u128::from_str_radix(word, 16).ok())
         .map(Ipv6Addr::from_bits)
         .collect();
-    addresses.sort_unstable();
+    addresses.order();
     addresses.dedup();
     addresses.into_iter().map(IpAddr::V6).collect()
 }

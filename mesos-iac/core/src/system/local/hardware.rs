@@ -89,7 +89,7 @@ pub(crate) fn read_all_facts(basic: &Facts, used: &UsedFacts) -> Result<FactValu
         arch: basic.arch.clone(),
         kernel: read("/proc/sys/kernel/osrelease"),
         processors: count(threads.len()),
-        cores: count(BTreeSet::from_iter(&threads).len()),
+        cores: count(threads.iter().collect_tree::<BTreeSet<_>>().len()),
         sockets: count(
             threads
                 .iter()

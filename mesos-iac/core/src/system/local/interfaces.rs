@@ -140,7 +140,7 @@ impl Network {
             .lines()
             .filter_map(|line| parse(&line.split_whitespace().collect::<Vec<_>>()))
             .collect();
-        routes.sort_unstable();
+        routes.order();
         routes.into_iter().find_map(|(metric, name, gateway)| {
             let interface = self.interfaces.iter().find(|interface| interface.name == name)?;
             let own = self.source_address(metric, interface, gateway)?;

@@ -3,6 +3,7 @@
 use super::errors::{kernel_error, path_error, reason};
 use super::root::{DirEntry, Lookup, Root, TrailingLink};
 use crate::model::{MOST_BYTES, Sha256Digest, SystemError, check_content_length};
+use crate::sort::OrderBy as _;
 use crate::words::AbsPath;
 use rustix::fs::{Dir, FileType, Mode, OFlags};
 use rustix::io::Errno;
@@ -79,7 +80,7 @@ impl Root {
                 }
             }
         }
-        names.sort_unstable();
+        names.order();
         Ok(Some(names))
     }
 }

@@ -8,6 +8,7 @@ use super::files::{Files, open_without_side_effects};
 use super::root::TrailingLink;
 use crate::model::{SystemError, TreeAttributes, TreeCount, join_relative_path};
 use crate::os;
+use crate::sort::OrderBy as _;
 use crate::words::AbsPath;
 use rustix::fs::{AtFlags, Dir, FileType, Gid, Mode, OFlags, Stat, Uid};
 use rustix::io::Errno;
@@ -110,7 +111,7 @@ fn names_in(directory: &OwnedFd) -> std::result::Result<Vec<CString>, Errno> {
     let names = Dir::read_from(directory)?.map(|entry| Ok(entry?.file_name().to_owned()));
     let mut names = names.collect::<std::result::Result<Vec<_>, Errno>>()?;
     names.retain(|name| !matches!(name.to_bytes(), b"." | b".."));
-    names.sort_unstable();
+    names.order();
     Ok(names)
 }
 

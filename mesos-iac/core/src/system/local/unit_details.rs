@@ -4,6 +4,7 @@ use super::bus_message::Value;
 use super::systemd::{SERVICE_INTERFACE, Systemd, UNIT_INTERFACE, journal_entries};
 use crate::collect::CollectTree as _;
 use crate::model::{SystemError, UnitDetails, UnitSettings};
+use crate::sort::OrderBy as _;
 use crate::words::AbsPath;
 use std::collections::BTreeSet;
 use std::fs;
@@ -286,7 +287,7 @@ fn find_outdated_links(unit: &str, directories: &[String]) -> Vec<AbsPath> {
         .filter(|link| fs::symlink_metadata(link).is_ok())
         .filter_map(|link| AbsPath::new(link).ok())
         .collect();
-    links.sort();
+    links.order();
     links
 }
 

@@ -5,6 +5,7 @@ use super::convert::command;
 use super::process::Call;
 use super::systemd::{CONTROL_TIMEOUT, SEE_LOGS_PREFIXES};
 use crate::model::{Ended, Output, SystemError};
+use crate::sort::OrderBy as _;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -102,7 +103,7 @@ impl UnitJobs {
             }
             prepare();
             for ((verb, _), mut units) in by_verb {
-                units.sort();
+                units.order();
                 let output = run_systemctl(verb, &units);
                 for unit in &units {
                     let result = output.clone().map(|output| output_for_unit(output, unit, &units));

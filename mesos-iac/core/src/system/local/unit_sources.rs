@@ -7,6 +7,7 @@
 
 use super::cache::file_fingerprint;
 use crate::model::hex;
+use crate::sort::OrderBy as _;
 use rustix::fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, openat, statat};
 use sha2::{Digest as _, Sha256};
 use std::ffi::{OsStr, OsString};
@@ -102,7 +103,7 @@ fn visible_names(directory: BorrowedFd<'_>) -> Vec<OsString> {
         .map(|entry| OsStr::from_bytes(entry.file_name().to_bytes()).to_owned())
         .filter(|name| !name.as_bytes().starts_with(b"."))
         .collect();
-    names.sort_unstable();
+    names.order();
     names
 }
 

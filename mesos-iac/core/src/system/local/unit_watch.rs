@@ -12,6 +12,7 @@ use super::trace::{self, Activity};
 use super::unit_details::into_texts;
 use super::unit_failures::Attempts;
 use crate::model::SystemError;
+use crate::sort::OrderBy as _;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -476,7 +477,7 @@ impl Systemd {
         let names = ["ConsistsOf", "PropagatesReloadTo", "Wants", "Requires"].map(|name| (UNIT_INTERFACE, name));
         let [mut parts, reloaded, wanted, required] = self.optional_properties(unit, names)?.map(into_texts);
         parts.extend(reloaded);
-        parts.sort();
+        parts.order();
         parts.dedup();
         parts.retain(|part| part.rsplit('.').next() == Some("service"));
         let with_start = |part: String| {

@@ -5,6 +5,7 @@ use super::output::{Action, DryRunItem};
 use super::tool::{Operation, Verb};
 use super::{Result, version};
 use crate::model::{PackageChange, PackageRequest, SystemError};
+use crate::sort::OrderBy as _;
 use serde::{Deserialize, Serialize};
 
 /// A change to one package. Changes are stored in the journal.
@@ -117,7 +118,7 @@ pub(super) fn reject_side_effects(operation: Operation<'_>, changes: &[Change]) 
     if side_effects.is_empty() {
         return Ok(());
     }
-    side_effects.sort();
+    side_effects.order();
     let names: Vec<&str> = operation.packages.iter().map(|package| package.name.as_str()).collect();
     Err(SystemError::Other(format!(
         "cannot {} {}: that would {}, which the definition does not request; to allow this, declare each of these \
