@@ -21,6 +21,7 @@ impl Roster<'_> {
     pub(super) fn add_shared_secrets(&mut self, compiled: &Compiled) {
         let mut accounts = BTreeMap::<_, Vec<_>>::new();
         let mut servers = BTreeMap::<_, BTreeSet<_>>::new();
+        let mut accepted = BTreeSet::new();
         for host in &compiled.hosts {
             for entry in host.catalog.resources() {
                 for secret in secrets_of_account(entry) {
@@ -30,6 +31,7 @@ impl Roster<'_> {
             for secret in host.servers.keys() {
                 servers.entry(secret).or_default().insert(host.name());
             }
+            accepted.extend(host.accepted_secrets().into_keys().map(|secret| (host.name(), secret)));
         }
         if accounts.is_empty() && servers.is_empty() {
             return;
@@ -39,8 +41,11 @@ impl Roster<'_> {
             let is_shared = |secret: &SecretSource| match servers.get(secret) {
                 // A client has waited for its servers.
                 Some(hosts) if !hosts.contains(&catalog.host) => true,
-                hosts => (accounts.get(secret).into_iter().flatten())
-                    .any(|(host, account)| may_go_first(account, &host.catalog, catalog, hosts.is_some())),
+                hosts => {
+                    let is_server = hosts.is_some() || accepted.contains(&(&catalog.host, secret.clone()));
+                    (accounts.get(secret).into_iter().flatten())
+                        .any(|(host, account)| may_go_first(account, &host.catalog, catalog, is_server))
+                }
             };
             let own = catalog.resources().flat_map(Entry::stored_secrets);
             extras.shared_secrets = own.filter(is_shared).collect_tree();
@@ -121,7 +126,7 @@ impl Roster<'_> {
 }
 
 /// Returns whether an account in the catalog `other` can get a secret before the files in `own`, which log in to it.
-/// `is_server` is set if those files make their host accept the secret.
+/// `is_server` is set if their host accepts the secret, through those files or an account.
 fn may_go_first(account: &Entry, other: &Catalog, own: &Catalog, is_server: bool) -> bool {
     let is_also_own = || own.entry(&account.id).is_some();
     let is_user = || (account.resource.behavior().effects().writes.iter()).any(|it| matches!(it, Effect::User(_)));

@@ -435,15 +435,23 @@ const WITH_PASSWORD: RoleSettings = RoleSettings {
 
 /// Returns the password in the file of `failing`, after its turn has failed with a new one.
 fn password_after_failed_turn(failing: &str, declare: PasswordUse) -> String {
+    password_after_failed_turn_with(failing, declare, |_, _, _| {})
+}
+
+fn password_after_failed_turn_with(failing: &str, on_members: PasswordUse, on_client: PasswordUse) -> String {
     let password: Secret = Secret::from_env("PASSWORD");
-    let cluster = |version| {
+    let work = |name, declare: PasswordUse| {
         let own = password.clone();
-        let work = part("work", move |cx| {
+        part(name, move |cx| {
             let seed = command(["seed"]).private_variable("PASSWORD", own.clone());
             declare(cx, seed.unless(["is-seeded"]), &own);
-        });
-        let members = hosts("h[1-3]").role(Store(WITH_PASSWORD)).role(work);
-        let client = host("web").role(Front(RoleSettings {
+        })
+    };
+    let cluster = |version| {
+        let members = hosts("h[1-3]")
+            .role(Store(WITH_PASSWORD))
+            .role(work("work", on_members));
+        let client = host("web").role(work("migration", on_client)).role(Front(RoleSettings {
             update: super::AFTER_STORE.update,
             ..WITH_PASSWORD
         }));
@@ -483,6 +491,20 @@ fn failed_turn_restores_a_password_that_no_account_got() {
     for declare in [AFTER_UPDATE, ON_SERVER] {
         assert_eq!(password_after_failed_turn("h1", declare), "first-password");
     }
+}
+
+#[test]
+fn command_of_a_client_keeps_no_password_on_its_server() {
+    let account: PasswordUse = |cx, _, password| {
+        cx.on_leader_after_update(role::<Store>(), |cx| cx.add(postgres_user("shop").password(password)));
+    };
+    let migration: PasswordUse = |cx, seed, _| {
+        cx.add(seed);
+    };
+    assert_eq!(
+        password_after_failed_turn_with("h1", account, migration),
+        "first-password"
+    );
 }
 
 #[test]
