@@ -223,6 +223,11 @@ impl Election {
             _ => None,
         };
         let Some(leader) = leader else {
+            // The service that will lead may still be behind a `wait_for`, which has its own timeout.
+            if state.is_urgent(self.work) && state.polling_hosts().next().is_some() {
+                self.rounds = 1;
+                return self.ask(state, outbox);
+            }
             if self.rounds <= group.timeout.as_secs() {
                 return self.ask(state, outbox);
             }
