@@ -227,7 +227,10 @@ impl<'c> Run<'c, '_> {
         let is_rejected =
             !self.turns.leader.is_leading() && leader_moment(self.values.catalog, entry) == Some(Moment::Membership);
         if is_rejected {
-            let reason = "members change only in a rolling update; run `apply` without `--no-rolling`";
+            let reason = match self.exchange.extras().is_pulled {
+                true => "members change only in a rolling update; make this change with `apply`",
+                false => "members change only in a rolling update; run `apply` without `--no-rolling`",
+            };
             self.finish_resource(index, entry, Outcome::Failed(reason.to_owned()), Duration::ZERO);
         }
         is_rejected
