@@ -120,6 +120,7 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         ),
         "docker" => cluster.role(DockerHost),
         "echo" => cluster.role(echo.secret_env("TOKEN", password)),
+        "echo-redis" => cluster.role(echo.secret_env("TOKEN", password).redis()),
         "exporter" => cluster.role(NodeExporter),
         "fail2ban" => cluster.role(Fail2ban),
         "firewall" => cluster.role(Firewall),

@@ -14,6 +14,7 @@ pub(super) const TESTS: &[Test] = &[
         "clients_keep_password_until_server_has_new_one",
         clients_keep_password_until_server_has_new_one,
     ),
+    ("failed_app_keeps_password_of_redis", failed_app_keeps_password_of_redis),
 ];
 
 fn with_sesame<'b>(host: &Host<'b>, roles: &str) -> Program<'b> {
@@ -334,4 +335,17 @@ fn clients_keep_password_until_server_has_new_one(host: &Host<'_>) {
 
     with("new-sesame").converge();
     assert_in_force("new-sesame");
+}
+
+fn failed_app_keeps_password_of_redis(host: &Host<'_>) {
+    host.start_with("");
+    let with = |password| host.roles("redis echo-redis").with_env_var("PASSWORD", password);
+    let logs_in = || host.sh(". /etc/apps/echo.env; REDISCLI_AUTH=$REDIS_PASSWORD redis-cli ping | grep -x PONG");
+    with("sesame").apply();
+
+    with("fatal").fails("file[/etc/apps/echo.env] stays");
+    logs_in();
+
+    with("new-sesame").converge();
+    logs_in();
 }

@@ -362,6 +362,7 @@ impl<'c> Run<'c, '_> {
     /// Records that a refresh is no longer pending, and reports its outcome.
     pub(super) fn finish_refresh(&mut self, entry: &Entry, refresh: &OwedRefresh, outcome: RefreshOutcome) {
         self.clear_refresh(entry, refresh);
+        self.record_server_refresh(entry);
         let is_recovered = self.recovered.remove(&entry.id);
         self.emit(refresh_finished_event(&entry.id, refresh, is_recovered, outcome));
     }

@@ -32,6 +32,32 @@ impl<'c> Run<'c, '_> {
         }
     }
 
+    /// Records that a service has read its files, which may have put a secret in force for the clients on this host.
+    pub(super) fn record_server_refresh(&mut self, entry: &Entry) {
+        let (exchange, catalog) = (self.exchange, self.values.catalog);
+        for (_, own) in &exchange.extras().local_servers {
+            if own.contains(&entry.id) {
+                self.bind_files_to_accounts(own.iter().filter_map(|id| catalog.entry(id)));
+            }
+        }
+    }
+
+    /// Returns whether the resources of a server have put their secrets in force, and no failed turn can revert them.
+    fn is_in_force(&self, server: &BTreeSet<ResourceId>) -> bool {
+        let (catalog, ledger) = (self.values.catalog, self.store.ledger());
+        let is_in_turn = |id: &ResourceId| {
+            let mut records = self.store.undo.records().iter();
+            records.any(|record| record.changed() == Some(id) && !record.roles.is_empty())
+        };
+
+        server.iter().filter_map(|id| catalog.entry(id)).all(|entry| {
+            let applied = ledger.owned.get(&entry.id).and_then(|owned| owned.desired.as_ref());
+            (!entry.needs_secret() || self.has_secrets_of(entry, applied))
+                && !ledger.owed.contains_key(&entry.id)
+                && !is_in_turn(&entry.id)
+        })
+    }
+
     /// Drops the saved states that lack a secret which an account has received. Call this with the resources whose
     /// states were just saved, and with each account that has changed.
     pub(super) fn bind_files_to_accounts(&mut self, mut entries: impl Iterator<Item = &'c Entry>) {
@@ -63,7 +89,15 @@ impl<'c> Run<'c, '_> {
                 false => BTreeSet::extend(&mut of_others, secrets),
             }
         }
-        let (with_logins, with_others) = (self.find_outdated(&of_logins), self.find_outdated(&of_others));
+        let (mut with_logins, with_others) = (self.find_outdated(&of_logins), self.find_outdated(&of_others));
+
+        // The revert of a whole run restores a server of this host too, like a login.
+        for (secret, own) in &self.exchange.extras().local_servers {
+            if self.is_in_force(own) {
+                let files = self.find_outdated(&[secret].into_iter().collect_tree());
+                with_logins.extend(files.into_iter().filter(|id| !own.contains(id)));
+            }
+        }
 
         let bind = |record: &mut UndoRecord| match record.changed() {
             Some(id) if with_others.contains(id) => !std::mem::take(&mut record.steps).is_empty(),

@@ -22,14 +22,20 @@ impl Roster<'_> {
         let mut accounts = BTreeMap::<_, Vec<_>>::new();
         let mut servers = BTreeMap::<_, BTreeSet<_>>::new();
         let mut accepted = BTreeSet::new();
+        let mut local_servers = BTreeMap::<_, Vec<_>>::new();
         for host in &compiled.hosts {
             for entry in host.catalog.resources() {
                 for secret in secrets_of_account(entry) {
                     accounts.entry(secret).or_default().push((host, entry));
                 }
             }
-            for secret in host.servers.keys() {
+            for (secret, own) in &host.servers {
                 servers.entry(secret).or_default().insert(host.name());
+                let is_client = |entry: &Entry| !own.contains(&entry.id) && entry.stored_secrets().contains(secret);
+                if host.catalog.resources().any(is_client) {
+                    let server = (secret.clone(), own.clone());
+                    local_servers.entry(host.name()).or_default().push(server);
+                }
             }
             accepted.extend(host.accepted_secrets().into_keys().map(|secret| (host.name(), secret)));
         }
@@ -49,6 +55,7 @@ impl Roster<'_> {
             };
             let own = catalog.resources().flat_map(Entry::stored_secrets);
             extras.shared_secrets = own.filter(is_shared).collect_tree();
+            extras.local_servers = local_servers.remove(&catalog.host).unwrap_or_default();
         }
     }
 

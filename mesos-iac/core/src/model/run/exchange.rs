@@ -66,6 +66,9 @@ pub(crate) struct RunExtras {
     /// Secrets of the catalog that accounts on other hosts receive.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) shared_secrets: BTreeSet<SecretSource>,
+    /// Secrets with which the host logs in to its own services, each with the resources that put it in force.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) local_servers: Vec<(SecretSource, BTreeSet<ResourceId>)>,
     /// True if the host changes its roles without turns, and needs the scheduler only to find their leaders.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) skips_turns: bool,
