@@ -236,6 +236,22 @@ impl<'c> Run<'c, '_> {
         is_rejected
     }
 
+    /// Reports a list of members that a host omits because the host is unhealthy.
+    pub(super) fn note_skipped_members(&mut self, entry: &Entry) {
+        if !entry.is_anchor() && leader_moment(self.values.catalog, entry) == Some(Moment::Membership) {
+            self.note_skipped_work(&format!("{} is not checked, because the host is unhealthy", entry.id));
+        }
+    }
+
+    /// Reports work that a run without turns omits. Such a run repairs hosts, so it does not fail for that.
+    fn note_skipped_work(&mut self, work: &str) {
+        if self.exchange.extras().skips_turns || !self.turns.is_active {
+            self.emit(Event::Noted(format!(
+                "{work}; run `apply` again without `--no-rolling`"
+            )));
+        }
+    }
+
     /// Lets work go ahead of the role's pending restarts and upgrades. It still waits for a file that it depends on.
     fn detach_from_update(&mut self, question: &Question<'c>) {
         let catalog = self.values.catalog;
@@ -284,6 +300,7 @@ impl<'c> Run<'c, '_> {
                 LeaderResult::Failed(reason) => self.conclude_question(index, reader, Err(reason.clone())),
                 LeaderResult::Unselected(leader) => {
                     let Some(id) = self.find_undone(&question, |_| true) else {
+                        self.note_skipped_work(&format!("the work on the leader {leader} may be left"));
                         self.conclude_question(index, reader, Ok(false));
                         continue;
                     };

@@ -107,6 +107,7 @@ impl<'c> Run<'c, '_> {
             (Resolution::Resolved(resource), _) => return Some(self.values.store_resolved(index, entry, resource)),
             (Resolution::ConditionFalse(condition), _) => {
                 self.values.inactive.insert(&entry.id);
+                self.note_skipped_members(entry);
                 Outcome::ConditionFalse(condition)
             }
             _ if self.options.control.is_stopped() => Outcome::NotReached,

@@ -131,6 +131,31 @@ fn run_without_turns_changes_no_members() {
 }
 
 #[test]
+fn run_without_turns_names_the_work_that_it_omits() {
+    let mut fake = with_members("h1\nh2\n");
+    fake.prepare("*", |system| system.with_file(&AbsPath::new("/sick").unwrap(), ""));
+    let run = fake.no_rolling().apply();
+    assert_eq!(run.failures(), [""; 0]);
+    assert!(super::notes(&run).contains("is not checked, because the host is unhealthy"));
+
+    let run = with_members("h1\nh2\nh4\n").no_rolling().apply();
+    assert_eq!(super::notes(&run), "");
+
+    let migration = || {
+        part("migration", |cx| {
+            cx.on_leader_after_update(role::<Store>(), |cx| {
+                cx.add(command(["migrate"]).unless(["is-migrated"]))
+            })
+        })
+    };
+    let mut fake = FakeCluster::new(&definition("1", migration())).unwrap();
+    fake.prepare("*", |system| system.with_command(["is-migrated"], 0));
+    fake.leader("h2").apply();
+    let run = fake.limit("h1").no_rolling().apply();
+    assert!(super::notes(&run).contains("the work on the leader h2 may be left"));
+}
+
+#[test]
 fn run_without_turns_leaves_an_open_turn_open() {
     let mut fake = installed();
     fake.redefine(&definition(BROKEN_VERSION, leader_work(""))).unwrap();
