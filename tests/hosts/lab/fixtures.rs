@@ -22,7 +22,8 @@ fn wait_for_arguments(bed: &Bed, daemon: &str, arguments: &str) {
 }
 
 pub(super) fn zookeeper_installs_and_starts_at_boot(bed: &Bed) {
-    let answers = "bash -c 'exec 3<>/dev/tcp/127.0.0.1/2181 && echo srvr >&3 && cat <&3' | grep 'Mode: standalone'";
+    let answers =
+        "bash -c 'exec 3<>/dev/tcp/127.0.0.1/2181 && echo srvr >&3 && timeout 5 cat <&3' | grep 'Mode: standalone'";
     bed.run_on(
         HOST,
         "apt-get install --simulate zookeeperd haproxy nginx-light rsyslog jq",
