@@ -108,6 +108,10 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
         "ben" => cluster.role(account("ben").sudo()),
         "ben-left" => cluster.role(account("ben").sudo().disabled()),
         "carl" => cluster.role(account("carl").uid(4711).sudo_with_password(password).sudo_on("*")),
+        "checked" => {
+            let command = ["/usr/bin/perl", "-e", &ECHO.replace("200", &variable("STATUS"))];
+            cluster.role(App::new("checked", command).port(8082).health_check("/"))
+        }
         "client" => cluster.role(App::new("client", login).database("shop").env("PGSSLMODE", "require")),
         "database" => cluster.role(Database::new("shop", password)),
         "database-blog" => cluster.role(Database::new("blog", password).extension("pg_trgm")),
@@ -155,7 +159,12 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
                 .role(pool.secret_env("TOKEN", password))
                 .role(site().php("shop").directive(variable("DIRECTIVES")))
         }
-        "php-uploads" => cluster.role(PhpPool::new("shop").setting("upload_max_filesize", "16M")),
+        "php-uploads" => {
+            let pool = PhpPool::new("shop").setting("upload_max_filesize", "40M");
+            cluster
+                .role(pool.setting("session.gc_maxlifetime", "86400"))
+                .role(site().php("shop"))
+        }
         "php-typo" => cluster.role(PhpPool::new("shop").setting("memory_limt", "1G")),
         "prometheus" => cluster.role(Prometheus),
         "proxy" => cluster.role(site().proxy_to("echo").directive(variable("DIRECTIVES"))),
@@ -172,11 +181,13 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
                     .websockets(),
             )
             .role(Site::new("*.b.test").root("/srv/a").gzip()),
+        "sites" => add_sites(cluster.role(PhpPool::new("shop"))),
         "ssh" => cluster.role(SshHardening),
         "ssh-service" => cluster.role(SshService),
         "strict" => cluster.role(StrictHardening),
         "time" => cluster.role(TimeSync),
         "tls" => cluster.role(site().tls(variable("CERTIFICATE"), Secret::from_env("TLS_KEY"))),
+        "tls-files" => cluster.role(site().tls_files("/srv/crt", "/srv/key")),
         "updates" => cluster.role(SecurityUpdates),
         _ => match name.strip_prefix("without-") {
             Some(name) => cluster.without(safeguard(name), "test"),
@@ -186,6 +197,19 @@ fn add_role(cluster: ClusterBuilder, name: &str) -> Result<ClusterBuilder> {
                 )));
             }
         },
+    })
+}
+
+/// Adds a site for each line of `SITES`, which has its source and then its directives.
+fn add_sites(cluster: ClusterBuilder) -> ClusterBuilder {
+    (variable("SITES").lines().enumerate()).fold(cluster, |cluster, (index, line)| {
+        let (source, directives) = line.split_once(' ').unwrap_or((line, ""));
+        let site = Site::new(format!("s{index}.test")).root("/srv/a").directive(directives);
+        cluster.role(match source {
+            "php" => site.php("shop"),
+            "proxy" => site.proxy_to("echo"),
+            _ => site,
+        })
     })
 }
 

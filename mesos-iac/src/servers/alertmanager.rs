@@ -45,6 +45,9 @@ pub struct AlertSettings {
     /// Replaces `delay` for drift, pulling and disks that fill slowly.
     #[attr(default = "30m")]
     long_delay: String,
+    /// Age of the metrics of `status` that raises an alert, in hours.
+    #[attr(default = 30)]
+    max_status_age_hours: u16,
     /// Time for which related alerts are collected into one message.
     #[attr(default = "30s")]
     group_wait: String,
@@ -153,7 +156,8 @@ impl Declares for Alertmanager {
             cx.report(finding.hint("add the role `Firewall`"));
         }
         let program = cx.add(package(NAME).install_recommends(false).provides_user("prometheus"));
-        cx.add(directory("/etc/prometheus"));
+        // The package leaves files there, so pruning must not take the directory for its own.
+        cx.add(directory("/etc/prometheus").after(program));
         let config = file(CONFIG).content(render(cx)?).group("prometheus").mode(0o640);
         let config = cx.add(config.verify(["/usr/bin/amtool", "check-config", "{}"]).after(program));
         let command = [

@@ -159,20 +159,65 @@ pub(super) fn expose_cluster_alerts(cx: &mut ExposeCx<'_>) -> Result<()> {
     let long = check_duration(cx, AlertSettings::LONG_DELAY)?;
     let is_down = r#"up{job!="node"} == 0 unless on (host) up{job="node"} == 0"#;
     cx.expose(Alert::new("ExporterDown", is_down).summary("the job {{ $labels.job }} does not answer"));
+
     // These are the metrics of `status --metrics`. Their label `host` has been renamed.
-    for (name, metric, summary) in [
+    let has_failed = r#"mesos_iac_host_state{state=~"failed|unhealthy|unreachable"} == 1
+        or mesos_iac_pull_host_state{state=~"failed|unhealthy"} == 1"#;
+    let is_old = format!(
+        "time() - mesos_iac_status_timestamp_seconds > {} * 3600",
+        cx.get(AlertSettings::MAX_STATUS_AGE_HOURS)?
+    );
+    for (name, expression, summary) in [
         (
             "HostDrifted",
-            r#"mesos_iac_host_state{state="drifted"}"#,
+            r#"mesos_iac_host_state{state="drifted"} == 1"#,
             "`status` finds drift",
         ),
         (
             "HostStoppedPulling",
-            r#"mesos_iac_pull_host_state{state="silent"}"#,
+            r#"mesos_iac_pull_host_state{state="silent"} == 1"#,
             "the store has no recent report",
         ),
+        (
+            "StatusFailed",
+            has_failed,
+            "`status` finds the host {{ $labels.state }}",
+        ),
     ] {
-        let expression = format!(r#"label_replace({metric} == 1, "host", "$1", "exported_host", "(.+)")"#);
+        let expression = format!(r#"label_replace({expression}, "host", "$1", "exported_host", "(.+)")"#);
+        cx.expose(Alert::new(name, expression).lasting(&long).summary(summary));
+    }
+
+    let has_lost_members = "mesos_iac_pull_pool_members == 0 and mesos_iac_pull_pool_absent_members > 0";
+    let expires = "mesos_iac_pull_head_expiry_timestamp_seconds - time() < 7 * 86400";
+    for (name, expression, summary) in [
+        (
+            "StatusOld",
+            &format!("max by (host, cluster) ({is_old})")[..],
+            "the metrics of `status` are old",
+        ),
+        (
+            "StatusIncomplete",
+            "mesos_iac_pull_check_incomplete == 1",
+            "`status` has not checked all selected hosts",
+        ),
+        (
+            "RolloutHalted",
+            r#"mesos_iac_pull_rollout_state{state="halted"} == 1"#,
+            "the rollout is halted",
+        ),
+        ("ReleaseExpires", expires, "the release expires; run `publish --renew`"),
+        (
+            "PoolEmpty",
+            has_lost_members,
+            "all members of {{ $labels.pool }} have left or are silent",
+        ),
+        (
+            "PoolOverfull",
+            "mesos_iac_pull_pool_overfull == 1",
+            "{{ $labels.pool }} has more members than its limit",
+        ),
+    ] {
         cx.expose(Alert::new(name, expression).lasting(&long).summary(summary));
     }
     Ok(())

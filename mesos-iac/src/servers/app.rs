@@ -82,7 +82,8 @@ impl App {
         self
     }
 
-    /// Updates one host at a time. An update continues once a `GET` request for this path returns status 200.
+    /// Updates one host at a time. An update continues, and a first installation succeeds, once a `GET` request for
+    /// this path returns status 200.
     pub fn health_check(mut self, path: impl Into<String>) -> Self {
         self.health_path = Some(path.into());
         self
@@ -192,7 +193,12 @@ impl Declares for App {
         let Some(path) = &self.health_path else {
             return Ok(None);
         };
-        let check = HostCheck::http(self.require_port("health_check")?, path);
-        Ok(Some(RollingUpdate::one_at_a_time().health_check(check)))
+        let port = self.require_port("health_check")?;
+        let check = || HostCheck::http(port, path);
+        Ok(Some(
+            RollingUpdate::one_at_a_time()
+                .health_check(check())
+                .install_check(check()),
+        ))
     }
 }

@@ -245,7 +245,16 @@ impl Declares for Backups {
             options,
             known_hosts,
         } = settings.connection(host)?;
+        let program = cx.add(
+            file(PROGRAM)
+                .content(include_str!("scripts/host-backup.sh"))
+                .mode(0o755),
+        );
         if saved.is_empty() && settings.directories.is_empty() {
+            let has_none = r#"names=$("$1" databases 2>/dev/null | paste -sd ' ' -); [ -n "$names" ] || exit 0
+                echo "no backup has these databases, which no role declares: $names"; exit 1"#;
+            let notes = safeguard("backups-omissions").script(has_none).arguments([PROGRAM]);
+            cx.add(notes.only_warns().after(program));
             return Ok(());
         }
         let secret_file =
@@ -268,11 +277,6 @@ impl Declares for Backups {
             login.push(cx.add(secret_file("ssh-key", secret(key))));
         }
         let items = cx.add(file("/etc/host-backup/items").content(settings.render_items(host, &options, &saved)?));
-        let program = cx.add(
-            file(PROGRAM)
-                .content(include_str!("scripts/host-backup.sh"))
-                .mode(0o755),
-        );
         let prepare = command([PROGRAM, "prepare", "unasked"]).name("prepare the backup repository");
         let prepare = prepare.timeout(Duration::from_secs(180)).refresh_only().rerun_on(login);
         let prepare = cx.add(prepare.after((tools, client, state, items, program)));

@@ -54,8 +54,7 @@ pub struct StrictSettings {
 /// [`Fail2ban`], but not [`Firewall`](super::Firewall). Needs the Debian family.
 ///
 /// SSH then offers only modern algorithms, allows three attempts, and forwards no connections. Other users cannot enter the
-/// home of an [`Account`](super::Account) below `/home`. Services restart after a security update of their libraries, and the daemons of
-/// Prometheus run in a sandbox.
+/// home of an [`Account`](super::Account) below `/home`. The daemons of Prometheus run in a sandbox.
 #[derive(Debug, Role, Clone, Copy, Default)]
 #[role(name = "strict-hardening")]
 pub struct StrictHardening;
@@ -146,27 +145,16 @@ fn declare_logins(cx: &mut Cx<'_>, banner: &str) {
 }
 
 fn declare_audits(cx: &mut Cx<'_>, settings: &StrictSettings) {
-    let tools = ["needrestart", "debsums", "apt-show-versions"];
-    let [needrestart, debsums, _] = tools.map(|name| cx.add(package(name).install_recommends(false)));
+    let [debsums, _] = ["debsums", "apt-show-versions"].map(|name| cx.add(package(name).install_recommends(false)));
     let schedule = line("/etc/default/debsums").matching("^CRON_CHECK=");
-    cx.add(schedule.content("CRON_CHECK=weekly").after(debsums));
-    // Only the daily update restarts services. A run decides that for itself.
-    let mode = "# Managed by mesos-iac.\n$nrconf{restart} = $ENV{NEEDRESTART_DAILY} ? 'a' : 'l';\n";
-    let restarts = file("/etc/needrestart/conf.d/strict.conf").content(mode);
-    let restarts = cx.add(restarts.after(needrestart));
+    let schedule = cx.add(schedule.content("CRON_CHECK=weekly").after(debsums));
     let in_force = safeguard("strict-settings").script(include_str!("safeguards/strict-settings.sh"));
     cx.add(
         in_force
             .arguments(&settings.blocked_modules)
             .only_warns()
-            .after(restarts),
+            .after(schedule),
     );
-    cx.add(directory("/etc/systemd/system/apt-daily-upgrade.service.d"));
-    let daily = unit_file("apt-daily-upgrade.service").drop_in("restarts");
-    cx.add(daily.service(
-        "ExecStartPost",
-        "/usr/bin/env NEEDRESTART_DAILY=1 /usr/sbin/needrestart -l",
-    ));
 }
 
 impl Declares for StrictHardening {

@@ -64,11 +64,13 @@ mod prometheus;
 mod prometheus_daemon;
 mod redis;
 mod security_updates;
+mod served_files;
 mod server_block;
 mod site;
 mod ssh;
 mod time;
 mod units;
+mod uploads;
 
 pub use account::{Account, LEAVER_KEEPS_ACCESS};
 pub use acme::AcmeSettings;

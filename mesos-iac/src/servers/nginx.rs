@@ -4,6 +4,7 @@ use super::alerts::Alert;
 use super::checks::{check_line, check_word, report_lost_defaults};
 use super::host::is_debian;
 use super::nginx_syntax::{Statement, statements};
+use super::served_files::MAPS;
 use super::server_block::ServerBlock;
 use super::site::{ServedSite, Site};
 use crate::prelude::*;
@@ -26,9 +27,6 @@ pub struct NginxSettings {
     /// Networks from which the firewall accepts requests. If the list is empty, it accepts all addresses.
     #[attr(default = [])]
     networks: Vec<String>,
-    /// Also listens on IPv6. Defaults to true if the address of the host is an IPv6 address.
-    #[attr(default_with = |host| Ok(host.addr().is_ok_and(|address| address.contains(':'))))]
-    uses_ipv6: bool,
     /// Maximum number of connections of each worker process.
     #[attr(default = 1024)]
     worker_connections: u32,
@@ -58,8 +56,8 @@ struct NginxConf {
     main: Vec<String>,
     events: Vec<String>,
     http: Vec<String>,
-    /// The text before the port in each `listen` directive of a site.
-    addresses: &'static [&'static str],
+    /// The start of a `listen` directive for IPv6, which is a comment on a host without it.
+    ipv6: Observed,
     sites: Vec<ServerBlock>,
     /// Puts `conf.d` before the sites. The first server of a port is its default, so this happens only if nginx needs it.
     includes_first: bool,
@@ -113,7 +111,7 @@ fn with_options(own: &[String], options: Vec<String>) -> Vec<String> {
     [own, options].concat()
 }
 
-fn render(cx: &Cx<'_>, sites: &[Site]) -> Result<NginxConf> {
+fn render(cx: &Cx<'_>, sites: &[Site], ipv6: &Observed) -> Result<NginxConf> {
     let settings: NginxSettings = cx.attributes()?;
     let (user, modules) = match is_debian(cx)? {
         true => ("www-data", "/etc/nginx/modules-enabled"),
@@ -139,16 +137,22 @@ fn render(cx: &Cx<'_>, sites: &[Site]) -> Result<NginxConf> {
         "server_names_hash_bucket_size 512;",
     ];
     let block = |site| ServerBlock::of(site, cx, &options);
+    let blocks: Vec<ServerBlock> = sites.iter().map(block).collect::<Result<_>>()?;
+    let includes_first = sites.iter().any(|site| needs_foreign_format(site, &options));
+    let mut http = with_options(&own_http.map(str::to_owned), options);
+    if blocks.iter().any(|block| block.serves_files) {
+        http.extend(MAPS.map(str::to_owned));
+    }
     Ok(NginxConf {
-        sites: sites.iter().map(block).collect::<Result<_>>()?,
-        includes_first: sites.iter().any(|site| needs_foreign_format(site, &options)),
+        sites: blocks,
+        includes_first,
         main: with_options(&own_main, main),
         events: with_options(
             &[format!("worker_connections {};", settings.worker_connections)],
             events,
         ),
-        http: with_options(&own_http.map(str::to_owned), options),
-        addresses: if settings.uses_ipv6 { &["", "[::]:"] } else { &[""] },
+        http,
+        ipv6: ipv6.clone(),
     })
 }
 
@@ -167,7 +171,9 @@ impl Declares for Nginx {
         check_sites_fit_together(&sites)?;
         report_lost_defaults(cx, NginxSettings::OPTIONS)?;
         super::firewall::report_unused_networks(cx, NginxSettings::NETWORKS)?;
-        let config = render(cx, &sites)?;
+        let ipv6 = content_of("/proc/net/sockstat6").capture("(?:)").or("# ");
+        let ipv6 = cx.observe(ipv6.named("comment without IPv6"))?;
+        let config = render(cx, &sites, &ipv6)?;
         if !is_debian(cx)? && config.sites.iter().any(ServerBlock::has_backends) {
             let has_selinux = cx.observe(existence_of("/sys/fs/selinux/enforce"))?;
             cx.when_observed(&has_selinux, |cx| {

@@ -9,7 +9,7 @@ pub(super) struct Statement<'t>(pub(super) &'t str);
 
 impl<'t> Statement<'t> {
     /// Returns the first words, without their quotes.
-    fn words(self) -> impl Iterator<Item = &'t str> {
+    pub(super) fn words(self) -> impl Iterator<Item = &'t str> {
         let words = self.0.split(|c: char| c.is_whitespace() || c == ';' || c == '{');
         words
             .filter(|word| !word.is_empty())
@@ -32,26 +32,33 @@ impl<'t> Statement<'t> {
 
     /// Returns the statements in the block, if this is the location for all paths.
     pub(super) fn body_of_root_location(self) -> Option<Vec<Self>> {
-        let (head, body) = self.0.strip_suffix('}')?.split_once('{')?;
-        Self(head).words().eq(["location", "/"]).then(|| statements(body))
+        let (head, body) = self.block()?;
+        head.words().eq(["location", "/"]).then_some(body)
     }
 
-    /// Returns the statements in the block, if this is a location that one with a regular expression overrides.
-    pub(super) fn body_of_prefix_location(self) -> Option<Vec<Self>> {
-        let (head, body) = self.0.strip_suffix('}')?.split_once('{')?;
-        let words: Vec<&str> = Self(head).words().collect();
-        matches!(words[..], ["location", path] if path.starts_with('/')).then(|| statements(body))
+    /// Returns the text before the block, and the statements in it.
+    pub(super) fn block(self) -> Option<(Self, Vec<Self>)> {
+        let text = self.0.strip_suffix('}')?;
+        let (start, _) = list_marks(text).into_iter().find(|(_, c)| *c == '{')?;
+        Some((Self(text[..start].trim_end()), statements(&text[start + 1..])))
     }
 
-    pub(super) fn limits_access(self) -> bool {
-        let names = ["auth_basic", "auth_request", "deny", "internal"];
-        names.iter().any(|name| self.starts_with(&[name]))
+    /// Returns the text between the name of a directive and its semicolon.
+    pub(super) fn arguments(self) -> &'t str {
+        let (_, rest) = self.0.split_once(char::is_whitespace).unwrap_or_default();
+        rest.trim_end_matches(';').trim()
+    }
+
+    /// Returns whether `is_wanted` holds for this statement, or for one in its `if`.
+    pub(super) fn may_run(self, is_wanted: impl Fn(Self) -> bool) -> bool {
+        let body = self.block().filter(|_| self.starts_with(&["if"]));
+        is_wanted(self) || body.is_some_and(|(_, body)| body.into_iter().any(is_wanted))
     }
 }
 
-/// Splits text into its outermost statements. Drops the comments between them.
-pub(super) fn statements(text: &str) -> Vec<Statement<'_>> {
-    let (mut found, mut start, mut depth) = (Vec::new(), None, 0_usize);
+/// Returns the characters outside of quotes, comments and the braces of variables, with their positions.
+fn list_marks(text: &str) -> Vec<(usize, char)> {
+    let mut marks = Vec::new();
     // The character that ends the current quote, comment or variable.
     let (mut closer, mut previous) = (None, ' ');
     for (index, c) in text.char_indices() {
@@ -65,19 +72,40 @@ pub(super) fn statements(text: &str) -> Vec<Statement<'_>> {
             (None, '#') if starts_word => closer = Some('\n'),
             (None, '"' | '\'') if starts_word => closer = Some(c),
             (None, '{') if previous == '$' => closer = Some('}'),
-            (None, '{') => depth += 1,
-            (None, '}' | ';') => {
+            (None, c) => marks.push((index, c)),
+        }
+        previous = c;
+    }
+    marks
+}
+
+/// Splits text into its outermost statements. Drops the comments between them.
+pub(super) fn statements(text: &str) -> Vec<Statement<'_>> {
+    let (mut found, mut start, mut depth) = (Vec::new(), None, 0_usize);
+    for (index, c) in list_marks(text) {
+        match c {
+            '{' => depth += 1,
+            '}' | ';' => {
                 depth = depth.saturating_sub(usize::from(c == '}'));
                 if depth == 0 {
                     found.extend(start.take().map(|start| Statement(&text[start..=index])));
                 }
             }
-            (None, c) if !c.is_whitespace() => drop(start.get_or_insert(index)),
-            (None, _) => {}
+            c if !c.is_whitespace() => drop(start.get_or_insert(index)),
+            _ => {}
         }
-        previous = c;
     }
     found.extend(start.map(|start| Statement(&text[start..])));
+    found
+}
+
+/// Returns the arguments of each directive with this name, also in blocks.
+pub(super) fn find_arguments<'t>(name: &str, text: &'t str) -> Vec<&'t str> {
+    let (mut open, mut found) = (statements(text), Vec::new());
+    while let Some(statement) = open.pop() {
+        open.extend(statement.block().into_iter().flat_map(|(_, body)| body));
+        found.extend(statement.starts_with(&[name]).then(|| statement.arguments()));
+    }
     found
 }
 
@@ -110,5 +138,8 @@ mod tests {
         );
         assert_eq!(found[1].body_of_root_location().unwrap().len(), 2);
         assert_eq!(Statement("location /a { }").body_of_root_location(), None);
+
+        let (head, body) = Statement("location ~ \"a{2}\" { b; }").block().unwrap();
+        assert_eq!((head.0, body), ("location ~ \"a{2}\"", vec![Statement("b;")]));
     }
 }

@@ -6,6 +6,7 @@ use super::checks::{check_line, check_word};
 use super::environment::{Environment, environment_methods};
 use super::host::{release_of, require_debian};
 use super::units::{check_service_name, drop_in_safeguard};
+use super::uploads::{PoolLimit, add_upload_limits};
 use crate::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -125,26 +126,35 @@ impl PhpPool {
                     .after(pool),
             );
         }
-
-        if let Some(upload) = self.settings.get("upload_max_filesize") {
-            let question =
-                safeguard(format!("php-uploads/{}", self.name)).script(include_str!("safeguards/php-uploads.sh"));
-            let question = question
-                .arguments([program, upload])
-                .arguments(self.settings.get("post_max_size"));
-            cx.add(question.only_warns().after(pool));
-        }
     }
 
-    fn render(&self, served: &ServedPool) -> Result<String> {
+    /// Returns the directory of the sessions, if the pool needs its own. Debian's cleaner knows only the lifetime in `php.ini`.
+    /// It is outside of the home, which a restore replaces.
+    fn sessions(&self) -> Option<String> {
+        let has = |name| self.settings.contains_key(name);
+        let is_needed = has("session.gc_maxlifetime") && !has("session.save_path") && !has("session.save_handler");
+        is_needed.then(|| format!("{}.sessions", self.home()))
+    }
+
+    fn render(&self, cx: &Cx<'_>, served: &ServedPool) -> Result<String> {
         let (name, socket) = (&self.name, served.socket());
+        let mut settings = self.settings.clone();
+        add_upload_limits(cx, name, &mut settings);
         let mut text = format!(
             "; Managed by mesos-iac.\n[global]\nerror_log = syslog\nsyslog.ident = php-pool-{name}\n\
              process_control_timeout = 10s\n\n[{name}]\nuser = {name}\ngroup = {name}\nlisten = {socket}\n\
              listen.owner = www-data\nlisten.mode = 0600\nclear_env = no\ncatch_workers_output = yes\n"
         );
+        if let Some(path) = self.sessions() {
+            // Scripts can still choose another place or handler.
+            text.extend([
+                "php_value[session.save_path] = ",
+                &path,
+                "\nphp_value[session.gc_probability] = 1\n",
+            ]);
+        }
         let options = self.options.iter().map(|(name, value)| (name, name.clone(), value));
-        let settings = self.settings.iter().filter(|(name, _)| !is_read_at_start(name));
+        let settings = settings.iter().filter(|(name, _)| !is_read_at_start(name));
         let settings = settings.map(|(name, value)| (name, format!("php_admin_value[{name}]"), value));
         for (name, key, value) in options.chain(settings) {
             check_word("name of a setting of PHP", name, "_.")?;
@@ -177,6 +187,9 @@ impl Declares for PhpPool {
         cx.expose(Saved::directory(self.home()).stopping(served.unit()));
         cx.expose(Alert::service_down(&served.unit()));
         cx.expose(served);
+        if let Some(limit) = PoolLimit::of(&self.name, &self.settings) {
+            cx.expose(limit);
+        }
         Ok(())
     }
 
@@ -212,14 +225,15 @@ impl Declares for PhpPool {
         let account = cx.add(account);
         cx.add(directory("/var/lib/php-pools").mode(0o755));
         let home = cx.add(directory(self.home()).owner(name).group(name).mode(0o700));
+        let sessions = (self.sessions()).map(|path| cx.add(directory(path).owner(name).group(name).mode(0o700)));
         cx.add(directory("/etc/php-pools"));
         let (config_path, variables_path) = (
             format!("/etc/php-pools/{name}.conf"),
             format!("/etc/php-pools/{name}.env"),
         );
-        let config = file(&config_path).content(self.render(&served)?);
+        let config = file(&config_path).content(self.render(cx, &served)?);
         let config = config.verify([&program, "--test", "--fpm-config", "{}"]);
-        let config = cx.add(config.after((packages.clone(), account)));
+        let config = cx.add(config.after((packages.clone(), account, sessions)));
         let variables = file(&variables_path).content(self.environment.to_file(cx, None)?);
         let variables = cx.add(variables.mode(0o600).after(self.environment.local_servers(cx)));
         let mut words = [&program, "--nodaemonize", "--fpm-config", &config_path]

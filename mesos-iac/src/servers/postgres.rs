@@ -11,6 +11,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const SERVICE: &str = "postgres";
 
+/// The settings that some release of the server reads only at its start.
+const READ_AT_START: &str = "allow_system_table_mods archive_mode autovacuum_freeze_max_age autovacuum_max_workers \
+    autovacuum_multixact_freeze_max_age autovacuum_worker_slots bonjour bonjour_name cluster_name commit_timestamp_buffers \
+    config_file data_directory data_sync_retry debug_io_direct dynamic_shared_memory_type event_source external_pid_file hba_file \
+    hot_standby huge_page_size huge_pages ident_file ignore_invalid_pages io_max_combine_limit io_max_concurrency io_method \
+    jit_provider listen_addresses logging_collector max_active_replication_origins max_connections max_files_per_process \
+    max_locks_per_transaction max_logical_replication_workers max_notify_queue_pages max_pred_locks_per_transaction \
+    max_prepared_transactions max_replication_slots max_wal_senders max_worker_processes min_dynamic_shared_memory \
+    multixact_member_buffers multixact_offset_buffers notify_buffers old_snapshot_threshold primary_conninfo primary_slot_name \
+    recovery_target recovery_target_action recovery_target_inclusive recovery_target_lsn recovery_target_name \
+    recovery_target_time recovery_target_timeline recovery_target_xid reserved_connections restore_command serializable_buffers \
+    shared_buffers shared_memory_type shared_preload_libraries subtransaction_buffers superuser_reserved_connections \
+    trace_connection_negotiation track_activity_query_size track_commit_timestamp transaction_buffers unix_socket_directories \
+    unix_socket_group unix_socket_permissions wal_buffers wal_decode_buffer_size wal_level wal_log_hints";
+
 /// Finds the lines of `pg_hba.conf` that would keep the server from starting, and a change of its data directory. A restart
 /// may turn on SSL.
 const HARMFUL_SETTINGS: &str = "SELECT format('the server rejects pg_hba.conf in line %s: %s; correct `servers.postgres.access`', \
@@ -20,14 +35,14 @@ const HARMFUL_SETTINGS: &str = "SELECT format('the server rejects pg_hba.conf in
     FROM (SELECT setting FROM pg_file_settings WHERE name = 'data_directory' ORDER BY seqno DESC LIMIT 1) last \
     WHERE rtrim(setting, '/') <> current_setting('data_directory')";
 
-/// Finds the settings in the role's block that the running server does not use.
+/// Finds the settings in the role's blocks that the running server does not use.
 const OVERRIDDEN_SETTINGS: &str = "SELECT format('%s is %s instead of %s; %s', own.name, current_setting(own.name, true), own.setting, \
         CASE WHEN last.sourcefile LIKE '%.auto.conf' THEN format('run `ALTER SYSTEM RESET %s`, and restart the server', own.name) \
         WHEN last.seqno > own.seqno THEN format('remove it from %s, line %s, and restart the server', last.sourcefile, last.sourceline) \
         WHEN live.source = 'command line' THEN 'remove it from the command line of the server' ELSE 'restart the server' END) \
     FROM pg_file_settings own LEFT JOIN pg_settings live ON lower(live.name) = lower(own.name), LATERAL \
         (SELECT * FROM pg_file_settings WHERE lower(name) = lower(own.name) ORDER BY seqno DESC LIMIT 1) last \
-    WHERE own.sourcefile = current_setting('config_file') AND own.sourceline BETWEEN :first AND :last \
+    WHERE own.sourcefile = current_setting('config_file') AND own.sourceline = ANY (string_to_array(:'lines', ' ')::int[]) \
         AND (last.setting <> own.setting OR live.pending_restart OR live.source = 'command line' \
             OR live.sourcefile <> last.sourcefile)";
 
@@ -56,7 +71,7 @@ pub struct PostgresSettings {
     /// TCP port.
     #[attr(default = 5432)]
     port: u16,
-    /// Settings of `postgresql.conf`, with unquoted values. A change restarts the server.
+    /// Settings of `postgresql.conf`, with unquoted values. A change reloads the server, or restarts it if the setting needs that.
     #[attr(default = [("listen_addresses", "*")])]
     options: BTreeMap<String, String>,
     /// Further lines of `pg_hba.conf`.
@@ -125,8 +140,11 @@ impl Layout {
         })
     }
 
-    fn settings(&self) -> crate::BlockBuilder {
-        block(format!("{}/postgresql.conf", self.config_directory), "settings")
+    fn settings(&self, name: &str) -> crate::BlockBuilder {
+        // With `-C`, the server only reads its configuration.
+        let script = r#"exec "$0" -C port -D "$1" --config_file="$2""#;
+        let settings = block(format!("{}/postgresql.conf", self.config_directory), name);
+        settings.verify(["sh", "-c", script, &self.program, &self.config_directory, "{}"])
     }
 
     fn access_path(&self) -> String {
@@ -135,7 +153,10 @@ impl Layout {
 
     /// Returns the two files that the role changes.
     pub(super) fn files(&self) -> Result<Vec<Dependency>> {
-        let ids = [self.settings().identity()?, file(self.access_path()).identity()?];
+        let ids = [
+            self.settings("settings").identity()?,
+            file(self.access_path()).identity()?,
+        ];
         Ok(ids.map(|id| Dependency::Id(Ok(id))).to_vec())
     }
 
@@ -166,26 +187,33 @@ impl Declares for Postgres {
         });
 
         report_lost_defaults(cx, PostgresSettings::OPTIONS)?;
-        let mut options = vec![format!("port = {port}")];
+        let mut at_start = vec![format!("port = {port}")];
+        let mut at_reload = vec!["# The server reads these at a reload.".to_owned()];
         for (name, value) in cx.get(PostgresSettings::OPTIONS)? {
             if check_word("setting of PostgreSQL", &name, "_.")?.eq_ignore_ascii_case("port") {
                 return Err(Error::message("invalid setting `port`: set `servers.postgres.port`"));
             }
             let value = check_line("value", &value)?.replace('\\', "\\\\").replace('\'', "''");
-            options.push(format!("{name} = '{value}'"));
+            let lines = if needs_restart(&name) {
+                &mut at_start
+            } else {
+                &mut at_reload
+            };
+            lines.push(format!("{name} = '{value}'"));
         }
-        // With `-C`, the server only reads its configuration.
-        let script = r#"exec "$0" -C port -D "$1" --config_file="$2""#;
-        let config = layout
-            .settings()
-            .verify(["sh", "-c", script, &layout.program, &layout.config_directory, "{}"]);
-        let config = cx.add(config.content(options.join("\n")).after((server, data)));
+        let config = cx.add(
+            layout
+                .settings("settings")
+                .content(at_start.join("\n"))
+                .after((server, data)),
+        );
+        let tuning = cx.add(layout.settings("tuning").content(at_reload.join("\n")).after(config));
         let rules = access_rules(cx)?;
         let access = file(layout.access_path()).content(rules.clone());
         let access = cx.add(access.owner("postgres").mode(0o600).after((server, data)));
         // Restart immediately, because the resources of the databases connect to `port`, which may have changed.
         let unit = service(&layout.unit).enabled().running().listens_on(port);
-        let unit = cx.add(unit.reload_on(access).restart_on(config).immediately());
+        let unit = cx.add(unit.reload_on((access, tuning)).restart_on(config).immediately());
         // A reload succeeds even if the server rejects the file.
         let query = "SELECT 1 / (count(error) = 0)::int FROM pg_hba_file_rules";
         let psql = [
@@ -240,6 +268,16 @@ impl Declares for Postgres {
         cx.add(layout.query("postgres-settings", OVERRIDDEN_SETTINGS, "").after(unit));
         Ok(())
     }
+}
+
+/// Returns whether the server may read a setting only at its start. The settings of most extensions and of included
+/// files are unknown. A reload ignores a certificate with which the next start would fail.
+fn needs_restart(name: &str) -> bool {
+    let name = name.to_lowercase();
+    name.contains('.') && !name.starts_with("auto_explain.")
+        || name.starts_with("ssl")
+        || name.starts_with("include")
+        || READ_AT_START.split(' ').any(|known| known == name)
 }
 
 /// Warns about a database that loses its clients, and stops if a new one seems to take its place.

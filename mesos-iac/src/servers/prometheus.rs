@@ -113,7 +113,7 @@ impl Declares for Prometheus {
         let port = cx.get(PrometheusSettings::PORT)?;
         let (program, installation) = PROMETHEUS.install(cx, PrometheusSettings::URL, PrometheusSettings::SHA256)?;
         let promtool = program.replace("/prometheus", "/promtool");
-        cx.add(directory("/etc/prometheus"));
+        cx.add(directory("/etc/prometheus").after(installation.clone()));
         cx.add(directory("/etc/prometheus/rules"));
         let address = cx.get(PrometheusSettings::ADDRESS)?;
         if !cx.has_role::<Firewall>() && address.is_none_or(|address| address.is_unspecified()) {

@@ -1,10 +1,13 @@
 //! Daily installation of security updates.
 
+use super::alerts::Alert;
 use super::checks::{check_line, check_word};
 use super::host::{is_amazon_2023, is_debian};
+use super::metrics::Metrics;
 use crate::prelude::*;
 
 const APT_CONFIG: &str = "/etc/apt/apt.conf.d/60security-updates";
+const REBOOT_SCRIPT: &str = include_str!("safeguards/update-reboot.sh");
 
 /// Settings of [`SecurityUpdates`].
 #[derive(Debug, Attributes)]
@@ -22,10 +25,16 @@ pub struct UpdateSettings {
     /// Further origins of updates on the Debian family, such as `origin=Docker` or `Docker:bookworm`.
     #[attr(default = [])]
     origins: Vec<String>,
+    /// Services that keep running after an update of their libraries, such as the members of a quorum. `*` stands for any text.
+    #[attr(default = [])]
+    kept_services: Vec<String>,
 }
 
 /// Ensures that the host installs the security updates of its distribution every day, with unattended-upgrades or
 /// dnf-automatic; see [`UpdateSettings`].
+///
+/// On the Debian family, the services that use an old library then restart. Runs and the alert `RebootDue` report what
+/// is left for a reboot.
 ///
 /// If the definition pins the version of a package, exclude the package or declare it with `.held()`. Otherwise, the
 /// next run undoes its update.
@@ -59,13 +68,55 @@ fn check_time(time: &str) -> Result<()> {
     }
 }
 
+fn declare_restarts(cx: &mut Cx<'_>, kept_services: &[String]) -> Result<()> {
+    let needrestart = cx.add(package("needrestart").install_recommends(false));
+    // Only the daily update restarts services. A run decides that for itself.
+    let mut mode = "# Managed by mesos-iac.\n$nrconf{restart} = $ENV{NEEDRESTART_DAILY} ? 'a' : 'l';\n".to_owned();
+    // A restart would cut off a backup or a run.
+    for name in kept_services
+        .iter()
+        .map(String::as_str)
+        .chain(["*-backup*", "mesos-iac*"])
+    {
+        let name = check_word("name of a service", name, "-_.@*")?.trim_end_matches(".service");
+        let pattern = name.replace('.', "[.]").replace('@', "[@]").replace('*', ".*");
+        mode.extend(["$nrconf{override_rc}{qr(^", &pattern, "[.]service$)} = 0;\n"]);
+    }
+    // `StrictHardening` has declared the file under this name.
+    let config = cx.add(
+        file("/etc/needrestart/conf.d/strict.conf")
+            .content(mode)
+            .after(needrestart),
+    );
+    let is_last = r#"last=$(grep -ls '^[^#]*nrconf{restart}' /etc/needrestart/conf.d/*.conf | tail -n 1)
+        case $last in '' | */strict.conf) ;; *) echo "$last overrides the restarts after updates"; exit 1 ;; esac"#;
+    cx.add(safeguard("update-restarts").script(is_last).only_warns().after(config));
+
+    cx.add(directory("/etc/systemd/system/apt-daily-upgrade.service.d"));
+    let restart = "/usr/bin/env NEEDRESTART_DAILY=1 /usr/sbin/needrestart -l";
+    let daily = unit_file("apt-daily-upgrade.service").drop_in("restarts");
+    cx.add(daily.service("ExecStartPost", restart));
+    Ok(())
+}
+
 impl Declares for SecurityUpdates {
+    fn expose(&self, cx: &mut ExposeCx<'_>) -> Result<()> {
+        let metric = r#"sh -c "$0" >/dev/null; echo "updates_reboot_due $?""#;
+        cx.expose(Metrics::printed_by(["sh", "-c", metric, REBOOT_SCRIPT]));
+
+        // The daily update may still restart the services, or reboot at `reboot_time`.
+        let alert = Alert::new("RebootDue", "updates_reboot_due{$hosts} == 1").lasting("25h");
+        cx.expose(alert.summary("updates are installed, but not in use until a reboot"));
+        Ok(())
+    }
+
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
         let UpdateSettings {
             reboots,
             reboot_time,
             excluded,
             origins,
+            kept_services,
         } = cx.attributes()?;
         for name in &excluded {
             check_word("package name", name, "-_.+*")?;
@@ -98,6 +149,7 @@ impl Declares for SecurityUpdates {
                 .script(include_str!("safeguards/update-settings.sh"))
                 .arguments([APT_CONFIG]);
             cx.add(in_force.after(config));
+            declare_restarts(cx, &kept_services)?;
             ((tool, config), &["apt-daily.timer", "apt-daily-upgrade.timer"][..])
         } else {
             let tool = cx.add(package("dnf-automatic"));
@@ -133,6 +185,12 @@ impl Declares for SecurityUpdates {
             }
             ((tool, config), &["dnf-automatic.timer"][..])
         };
+        cx.add(
+            safeguard("update-reboot-due")
+                .script(REBOOT_SCRIPT)
+                .only_warns()
+                .after(installed),
+        );
         for timer in timers {
             cx.add(service(*timer).unmasked().enabled().running().after(installed));
         }

@@ -4,7 +4,9 @@ use super::acme::CHALLENGES;
 use super::endpoints::addresses_of;
 use super::nginx_syntax::{Statement, quote, quote_path, statements};
 use super::php::ServedPool;
+use super::served_files::{guard_files, serves_files};
 use super::site::{Feature, Site, Source, Tls};
+use super::uploads::PoolLimit;
 use crate::prelude::*;
 use serde::Serialize;
 
@@ -37,13 +39,14 @@ pub(super) struct ServerBlock {
     names: Vec<String>,
     /// The port of each `listen` directive, with its options.
     ports: Vec<String>,
+    /// The same, without those on which a directive of the user listens over IPv6.
+    ipv6_ports: Vec<String>,
     has_redirect_block: bool,
     backends: Vec<String>,
-    /// The directives before the location for all paths.
-    first: Vec<String>,
-    /// The content of that location, if the role has one.
-    location: Vec<String>,
-    last: Vec<String>,
+    /// The directives for TLS and for the challenge of ACME.
+    tls: Vec<String>,
+    lines: Vec<String>,
+    pub(super) serves_files: bool,
 }
 
 /// Appends the defaults that neither `lines` nor `outer` override.
@@ -83,30 +86,34 @@ impl ServerBlock {
         let mut block = Self {
             name: site.name.clone(),
             names: site.names().cloned().collect(),
-            last: site.directives.clone(),
             ..Self::default()
         };
         block.add_ports(site)?;
+        let is_free = |port: &&String| {
+            let address = format!("[::]:{}", port.split(' ').next().unwrap_or_default());
+            !server.iter().any(|it| it.starts_with(&["listen", &address]))
+        };
+        block.ipv6_ports = block.ports.iter().filter(is_free).cloned().collect();
+
+        let mut lines = Vec::new();
         if let Some(path) = &site.root {
             let root = format!("root \"{}\";", quote_path(path)?);
-            add_defaults(&mut block.first, &[&root], &server);
+            add_defaults(&mut lines, &[&root], &server);
         }
+        add_defaults(&mut lines, &inherited("root", [&http, &[]]), &server);
         if site.features.contains(&Feature::Gzip) {
-            add_defaults(&mut block.first, &GZIP, &server);
+            add_defaults(&mut lines, &GZIP, &server);
         }
         if site.features.contains(&Feature::Hsts) {
             let others = inherited("add_header", [&server, &http]);
-            add_defaults(&mut block.first, &[others, vec![HSTS]].concat(), &server);
+            add_defaults(&mut lines, &[others, vec![HSTS]].concat(), &server);
         }
 
         let own = server.iter().find_map(|statement| statement.body_of_root_location());
         let own = own.filter(|_| !matches!(site.source, None | Some(Source::Directory)));
-        if own.is_some() {
-            let others = server
-                .iter()
-                .filter(|statement| statement.body_of_root_location().is_none());
-            block.last = others.map(|statement| statement.0.to_owned()).collect();
-        }
+        let others = (server.iter()).filter(|statement| own.is_none() || statement.body_of_root_location().is_none());
+        let others: Vec<String> = others.map(|statement| statement.0.to_owned()).collect();
+        let mut socket = None;
         let mut location: Vec<String> = own.iter().flatten().map(|statement| statement.0.to_owned()).collect();
         match &site.source {
             Some(Source::Service(service)) => {
@@ -124,24 +131,31 @@ impl ServerBlock {
                 let url = quote("URL", url.trim_end_matches('/'))?;
                 add_defaults(&mut location, &[&format!("return 301 \"{url}$request_uri\";")], &[]);
             }
-            Some(Source::Php(pool)) => {
-                add_defaults(&mut block.first, &["index index.php index.html;"], &server);
+            Some(Source::Php(name)) => {
+                add_defaults(&mut lines, &["index index.php index.html;"], &server);
                 add_defaults(&mut location, &["try_files $uri $uri/ /index.php$is_args$args;"], &[]);
-                let scripts = php_locations(&ServedPool(pool.clone()));
-                if location.iter().any(|line| Statement(line).limits_access()) {
-                    location.extend(scripts.clone());
-                }
-                let others = server
-                    .iter()
-                    .filter(|statement| statement.body_of_root_location().is_none());
-                block.last = others
-                    .map(|statement| with_scripts(*statement, &scripts))
-                    .chain(scripts.clone())
-                    .collect();
+                let limit = PoolLimit::find(cx, name).map(|bytes| format!("client_max_body_size {bytes};"));
+                add_defaults(&mut lines, &Vec::from_iter(limit.as_deref()), &server);
+                socket = Some(ServedPool(name.clone()).socket());
             }
             Some(Source::Directory) | None => {}
         }
-        Ok(Self { location, ..block })
+        if !location.is_empty() {
+            lines.push(format!(
+                "location / {{\n            {}\n        }}",
+                location.join("\n            ")
+            ));
+        }
+
+        // The text of the user keeps its comments unless it needs changes.
+        let all: Vec<_> = lines.iter().chain(&others).map(|line| Statement(line)).collect();
+        block.serves_files = serves_files(&all);
+        block.lines = match own {
+            _ if block.serves_files => guard_files(&all, socket.as_deref()),
+            Some(_) => [lines, others].concat(),
+            None => [lines, site.directives.clone()].concat(),
+        };
+        Ok(block)
     }
 
     fn add_ports(&mut self, site: &Site) -> Result<()> {
@@ -157,17 +171,16 @@ impl ServerBlock {
         };
         self.ports.push(format!("{port} ssl{http2}"));
         let (certificate, key) = site.tls_paths(tls);
-        self.first
+        self.tls
             .push(format!("ssl_certificate \"{}\";", quote_path(&certificate)?));
-        self.first
-            .push(format!("ssl_certificate_key \"{}\";", quote_path(&key)?));
+        self.tls.push(format!("ssl_certificate_key \"{}\";", quote_path(&key)?));
         if *tls != Tls::Acme {
             self.has_redirect_block = site.redirects_to_https();
             return Ok(());
         }
         // Until its certificate is issued, the site answers over HTTP as before.
         self.ports.push("80".to_owned());
-        self.first.extend([
+        self.tls.extend([
             r"if ($uri ~ ^/\.well-known/acme-challenge/) { break; }".to_owned(),
             format!(
                 "if (-e /etc/nginx/acme/{}.redirects-$scheme) {{ return 301 https://$host$request_uri; }}",
@@ -181,31 +194,4 @@ impl ServerBlock {
     pub(super) const fn has_backends(&self) -> bool {
         !self.backends.is_empty()
     }
-}
-
-/// Nests the locations for scripts in a location that limits access. Outside of it, they would bypass its rules.
-fn with_scripts(statement: Statement<'_>, scripts: &[String]) -> String {
-    let body = statement.body_of_prefix_location().unwrap_or_default();
-    match statement.0.strip_suffix('}') {
-        Some(start) if body.into_iter().any(Statement::limits_access) => format!("{start}\n{}\n}}", scripts.join("\n")),
-        _ => statement.0.to_owned(),
-    }
-}
-
-/// Returns the locations that pass existing scripts to a pool, and hide files such as `.env`.
-fn php_locations(pool: &ServedPool) -> Vec<String> {
-    let lines = [
-        r"location ~ /\.(?!well-known/) { return 404; }",
-        r"location ~ \.php(/|$) {",
-        r"    fastcgi_split_path_info ^(.+?\.php)(/.*)$;",
-        "    set $php_path_info $fastcgi_path_info;",
-        "    try_files $fastcgi_script_name =404;",
-        "    include /etc/nginx/fastcgi_params;",
-        "    fastcgi_param PATH_INFO $php_path_info;",
-        "    fastcgi_param SCRIPT_FILENAME $realpath_root$fastcgi_script_name;",
-        "    fastcgi_param HTTP_PROXY \"\";",
-        &format!("    fastcgi_pass unix:{};", pool.socket()),
-        "}",
-    ];
-    lines.map(str::to_owned).to_vec()
 }

@@ -13,6 +13,9 @@ use crate::lint::{Level, Lint, LintCx};
 use crate::prelude::*;
 use crate::{lint_rule, nearest};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+const CERTIFICATE_HELPER: &str = "/usr/local/sbin/site-certificate";
 
 /// A site of [`Nginx`]. A host can have many sites. The first one on a port also answers requests for unknown names.
 ///
@@ -103,6 +106,8 @@ impl Site {
 
     /// Serves the files in a directory. The role does not create the directory. After a later [`Site::proxy_to`], only
     /// the locations of [`Site::directive`] serve these files.
+    ///
+    /// No site delivers the source of a PHP script, or a path with a name that starts with a dot, except `.well-known`.
     pub fn root(mut self, directory: impl Into<String>) -> Self {
         self.root = Some(directory.into());
         match self.source {
@@ -122,7 +127,7 @@ impl Site {
     }
 
     /// Runs the scripts below [`Site::root`] in a [`PhpPool`](super::PhpPool) of the same host. `index.php` answers for
-    /// paths without a file. Names that start with a dot are hidden.
+    /// paths without a file. The rules of a location apply to its scripts too.
     pub fn php(self, pool: impl Into<String>) -> Self {
         self.with_source(Source::Php(pool.into()))
     }
@@ -142,7 +147,7 @@ impl Site {
         self
     }
 
-    /// Like [`Site::tls`], but with files that are already on the host.
+    /// Like [`Site::tls`], but with files that are already on the host. nginx gets a renewed certificate within a minute.
     pub fn tls_files(mut self, certificate: impl Into<String>, key: impl Into<String>) -> Self {
         let (certificate, key) = (certificate.into(), key.into());
         self.tls = Some(Tls::Files { certificate, key });
@@ -216,6 +221,39 @@ impl Site {
             Tls::Acme => acme::pem_path(&self.name),
         };
         (path.clone(), path)
+    }
+
+    fn certificate_command(&self, action: &str, tls: &Tls) -> Vec<String> {
+        let (port, (file, _)) = (self.main_port().to_string(), self.tls_paths(tls));
+        let name = self.domain.trim_start_matches('.').replace('*', "x");
+        let words = [CERTIFICATE_HELPER, action, &self.name, &name, &port, &file];
+        words.map(str::to_owned).to_vec()
+    }
+
+    /// Declares the timer that reloads nginx once another program has renewed the certificate.
+    fn declare_renewal(&self, cx: &mut Cx<'_>, tls: &Tls) {
+        let name = format!("certificate-{}", self.name);
+        let unit = unit_file(format!("{name}.service"))
+            .unit("Description", format!("Load a renewed certificate of {}", self.name))
+            .service("Type", "oneshot")
+            .exec_start(self.certificate_command("load", tls))
+            .service("LogLevelMax", "notice")
+            .service("SyslogLevel", "notice");
+        let unit = cx.add(unit);
+
+        let minute = Duration::from_secs(60);
+        let schedule = timer(format!("{name}.timer")).on_active(minute).on_unit_active(minute);
+        let schedule = cx.add(schedule.accuracy(Duration::from_secs(1)));
+        let running = service(format!("{name}.timer")).enabled().running();
+        cx.add(
+            running
+                .restart_on(schedule)
+                .after((unit, resource::<File>(CERTIFICATE_HELPER))),
+        );
+
+        let is_served = safeguard(format!("nginx-certificate/{}", self.name)).script(r#"[ ! -x "$1" ] || exec "$@""#);
+        let is_served = is_served.arguments(self.certificate_command("compare", tls));
+        cx.add(is_served.only_warns().after(resource::<Service>("nginx")));
     }
 
     pub(super) fn pool_service(&self) -> Option<crate::Reference<Service>> {
@@ -304,15 +342,7 @@ impl Declares for Site {
             cx.expose(Saved::directory(path));
         }
         if let Some(tls) = &self.tls {
-            let (script, (certificate, _)) = (include_str!("scripts/certificate-metrics.sh"), self.tls_paths(tls));
-            cx.expose(Metrics::printed_by([
-                "sh",
-                "-c",
-                script,
-                "sh",
-                &self.name,
-                &certificate,
-            ]));
+            cx.expose(Metrics::printed_by(self.certificate_command("metrics", tls)));
             let ends_soon = "certificate_expiry_timestamp_seconds{$hosts} - time() < 10 * 86400";
             let summary = "the certificate of {{ $labels.site }} has {{ $value | humanizeDuration }} left";
             cx.expose(Alert::new("CertificateExpires", ends_soon).summary(summary));
@@ -333,11 +363,13 @@ impl Declares for Site {
             );
         }
         let Some(tls) = &self.tls else { return Ok(()) };
-        if has_alertmanager(cx) {
+        if has_alertmanager(cx) || matches!(tls, Tls::Files { .. }) {
             cx.add(package("openssl"));
+            let helper = file(CERTIFICATE_HELPER).content(include_str!("scripts/site-certificate.sh"));
+            cx.add(helper.mode(0o755));
         }
         match tls {
-            Tls::Files { .. } => {}
+            Tls::Files { .. } => self.declare_renewal(cx, tls),
             Tls::Acme => {
                 acme::declare_certificate(cx, &self.name, &self.names().map(String::as_str).collect::<Vec<_>>())?;
             }

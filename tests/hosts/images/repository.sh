@@ -8,7 +8,7 @@ readonly OFFERED_PACKAGES=(
     dnf-plugins-core zypper file opendoas attr selinux-utils selinux-policy-default semodule-utils bzip2 strace
     mariadb-server ufw firewalld iptables lvm2 e2fsprogs xfsprogs kmod locales tzdata policycoreutils-python-utils
     git python3-venv npm podman crun docker-compose busybox-static openssl prometheus-node-exporter
-    prometheus chrony unattended-upgrades acl python3-yaml zip php8.2-fpm libsasl2-modules
+    prometheus chrony unattended-upgrades needrestart acl python3-yaml zip php8.2-fpm libsasl2-modules
 )
 
 # Prints the packages that hosts with this release of Debian can install.

@@ -8,7 +8,9 @@ mod company_life;
 mod databases;
 mod monitoring;
 mod outside;
+mod private_files;
 mod restores;
+mod results;
 mod system;
 mod upkeep;
 mod web;
@@ -29,10 +31,12 @@ const CASES: Cases = Cases {
 };
 
 pub(crate) fn groups() -> Vec<Group> {
-    let single: [(&str, &str, &[Test]); 7] = [
+    let single: [(&str, &str, &[Test]); 9] = [
         ("access-12", "access-13", access::TESTS),
         ("databases-12", "databases-13", databases::TESTS),
         ("web-12", "web-13", web::TESTS),
+        ("private-12", "private-13", private_files::TESTS),
+        ("results-12", "results-13", results::TESTS),
         ("monitoring-12", "monitoring-13", monitoring::TESTS),
         ("system-12", "system-13", system::TESTS),
         ("backups-12", "backups-13", backups::TESTS),

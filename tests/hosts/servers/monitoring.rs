@@ -122,6 +122,10 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
         rmdir /srv/a; ! systemctl start host-backup; mv /mnt/backups/server /srv; ! systemctl start host-backup-trial
         cd /var/lib/node-exporter; echo 'no metrics' >broken.prom
         printf '%s 1\n' 'mesos_iac_host_state{host="far",state="drifted"}' 'mesos_iac_pull_host_state{host="far",state="silent"}' >status.prom
+        printf 'mesos_iac_%s 1\n' 'pull_host_state{host="bad",state="failed"}' 'host_state{host="bad",state="failed"}' pull_check_incomplete \
+            'pull_rollout_state{state="halted"}' 'status_timestamp_seconds{host="far"}' pull_head_expiry_timestamp_seconds \
+            'pull_pool_overfull{pool="a"}' 'pull_pool_absent_members{pool="b"}' >>status.prom
+        echo 'mesos_iac_pull_pool_members{pool="b"} 0' >>status.prom
         date +%s -d '2 days ago' >/var/lib/host-backup/prepared; systemctl start host-metrics; systemctl stop nginx"#);
     for summary in [
         "server: nginx.service is not running",
@@ -136,6 +140,13 @@ fn problems_of_a_host_raise_alerts(host: &Host<'_>) {
         "server: alerts cannot be sent by webhook",
         "far: `status` finds drift",
         "far: the store has no recent report",
+        "bad: `status` finds the host failed",
+        "server: the metrics of `status` are old",
+        "server: `status` has not checked all selected hosts",
+        "server: the rollout is halted",
+        "server: the release expires",
+        "server: all members of b have left",
+        "server: a has more members than its limit",
     ] {
         await_alert(&outside, summary);
     }

@@ -139,9 +139,6 @@ fn pool_follows_updates_and_keeps_data(host: &Host<'_>) {
     let site = host.roles("php").with_env_var("MEMORY_LIMIT", "64M");
     site.with_env_var("DIRECTIVES", "access_log /var/log/nginx/short.log short;")
         .converge();
-    host.roles("php-uploads")
-        .apply()
-        .assert_output_contains("post_max_size, which is 8M");
 
     host.install("--reinstall php8.4-fpm");
     eventually("the pool runs the new program", Duration::from_secs(60), || {

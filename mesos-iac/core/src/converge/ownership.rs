@@ -1,11 +1,12 @@
 //! Determines whether a resource was created by a run or existed before.
 
 use super::executor::{Change, Run, check};
-use crate::kinds::{Edit, Package, Service};
+use crate::kinds::{Edit, File, Package, Service};
 use crate::model::{
     Catalog, Check, Diff, Entry, Error, Inverse, Kind as _, KindRegistration, LedgerRecord, Ownership, Reason,
     Resource, Result, Shown, SystemError,
 };
+use crate::plan::find_packages_with;
 use crate::plan::{call_kind_catching_panics, list_enabled_timers};
 use crate::words::ResourceId;
 use std::collections::HashSet;
@@ -62,12 +63,26 @@ impl<'c> Run<'c, '_> {
             Some(owned) => Ok(owned.ownership == Ownership::Created),
             None => {
                 let is_provider_created = self.was_provider_created_by_run(entry);
+                // The file came with a package of a run. As an adopted one, it would keep its secret after pruning.
+                if is_provider_created
+                    && entry.as_kind::<File>().is_some()
+                    && entry.needs_secret()
+                    && self.is_of_created_package(entry)
+                {
+                    return Ok(true);
+                }
+
                 let system = &self.answers.wrap_system(self.system);
                 call_kind_catching_panics("check", || {
                     entry.resource.behavior().creates(system, diff, is_provider_created)
                 })
             }
         }
+    }
+
+    fn is_of_created_package(&self, file: &Entry) -> bool {
+        let is_created = |id| (self.store.ledger().owned.get(id)).is_some_and(|it| it.ownership == Ownership::Created);
+        find_packages_with(&file.id, self.system).iter().any(is_created)
     }
 
     /// Returns whether a run created the package or unit file that provides this resource.

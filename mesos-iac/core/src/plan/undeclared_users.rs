@@ -1,7 +1,7 @@
 //! Asks a host for the users of an orphan that neither the definition nor the ledger shows.
 
-use crate::kinds::File;
 use crate::kinds::support::query;
+use crate::kinds::{File, Package};
 use crate::model::hooks::RolePrograms;
 use crate::model::{Kind as _, ReadSystem};
 use crate::words::{AbsPath, ResourceId};
@@ -26,6 +26,16 @@ pub(super) struct PackageUse {
     pub(super) package: String,
     /// False if only a script of the package names the file.
     pub(super) owns_file: bool,
+}
+
+/// Returns the packages that contain a file.
+pub(crate) fn find_packages_with(file: &ResourceId, system: &dyn ReadSystem) -> Vec<ResourceId> {
+    let owners = find_package_uses([file].into_iter(), system)
+        .into_iter()
+        .filter(|it| it.owns_file);
+    owners
+        .filter_map(|it| ResourceId::new(Package::KIND, &it.package).ok())
+        .collect()
 }
 
 /// Returns the packages that use these files. A package keeps a file that a run has written before its installation.

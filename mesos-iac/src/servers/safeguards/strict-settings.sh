@@ -8,6 +8,4 @@ for module; do
 done
 storage=$(systemd-analyze cat-config systemd/coredump.conf 2>/dev/null | awk '/^# \// { file = $2 } /^Storage=/ { last = $0 " of " file } END { print last }')
 case $storage in '' | Storage=none*) ;; *) report "$storage keeps core dumps" ;; esac
-last=$(grep -ls '^[^#]*nrconf{restart}' /etc/needrestart/conf.d/*.conf | tail -n 1)
-case $last in '' | */strict.conf) ;; *) report "$last overrides the restarts after updates" ;; esac
 exit $status

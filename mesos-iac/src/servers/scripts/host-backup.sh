@@ -20,6 +20,24 @@ readonly RESTORES=$STATE/restores
 readonly OMISSIONS=$STATE/omissions
 readonly STAGE=.host-backup-new
 export RESTIC_PASSWORD_FILE=$CONFIG/password RESTIC_CACHE_DIR=/var/cache/host-backup HOME=${HOME:-/root}
+
+# Prints the item of each database in the running servers, and the port for PostgreSQL.
+list_databases() {
+    local socket
+    mariadb -NBe "SELECT DISTINCT concat('mariadb-', table_schema) FROM information_schema.tables
+        WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')" || true
+    for socket in /var/run/postgresql/.s.PGSQL.*[0-9]; do
+        [[ ! -S $socket ]] || runuser -u postgres -- psql -XAtwF $'\t' -p "${socket##*.}" \
+            -c "SELECT 'postgres-' || datname, ${socket##*.} FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'" || true
+    done
+}
+
+# A host with nothing to save has no settings.
+if [[ ${1-} == databases ]]; then
+    list_databases 2>/dev/null | cut -f 1
+    exit
+fi
+
 set -a
 # shellcheck disable=SC1091
 . $CONFIG/environment
@@ -38,16 +56,36 @@ fail() {
 
 repository() { restic "${options[@]}" "$@" 9>&-; }
 
+# Prints the places of /etc/fstab and of enabled mount units.
+list_mounts() {
+    findmnt --fstab -nro TARGET || true
+    systemctl list-unit-files --type mount --state enabled --no-legend | cut -d ' ' -f 1 |
+        xargs -rd '\n' systemctl show -P Where -- || true
+}
+
+# Fails if a disk for a path is not mounted. With `inside`, so do the disks below the path, unless they are optional.
+check_mounted() {
+    local place path optional
+    path=$(readlink -m "$1")
+    optional=$(findmnt --fstab -nro TARGET -O +noauto 2>/dev/null) || true
+    while read -r place; do
+        local inside=${2-}
+        ! grep -qxF -- "$place" <<<"$optional" || inside=
+        printf -v place %b "${place%/}"
+        [[ $place == /?* ]] || continue
+        [[ $path/ == "$place"/* || $1/ == "$place"/* || -n $inside && $place == "${path%/}"/* ]] || continue
+        # This comes last, because it hangs for a share whose server is down.
+        ! mountpoint -q "$place" || continue
+        echo "host-backup: $place is not mounted: mount the disk for $1 first" >&2
+        return 1
+    done < <(list_mounts 2>/dev/null)
+}
+
 require_mounted_place() {
     local path=${RESTIC_REPOSITORY%/*}
     [[ $path == /* ]] || return 0
     [[ -d $path/. ]] || fail "$path does not exist: mount the disk for the backups first"
-    while [[ -n $path ]]; do
-        if findmnt --fstab --mountpoint "$path" &>/dev/null && ! mountpoint -q "$path"; then
-            fail "$path is in /etc/fstab, but is not mounted: mount the disk for the backups first"
-        fi
-        path=${path%/*}
-    done
+    check_mounted "$path"
 }
 
 lock() {
@@ -56,17 +94,6 @@ lock() {
     flock 9
     trap 'rm -rf $DUMPS' EXIT
     [[ -s $STATE/installation ]] || cat /proc/sys/kernel/random/uuid >$STATE/installation
-}
-
-# Prints the item of each database in the running servers, and the port for PostgreSQL.
-list_databases() {
-    local socket
-    mariadb -NBe "SELECT DISTINCT concat('mariadb-', table_schema) FROM information_schema.tables
-        WHERE table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')" || true
-    for socket in /var/run/postgresql/.s.PGSQL.*[0-9]; do
-        [[ ! -S $socket ]] || runuser -u postgres -- psql -XAtwF $'\t' -p "${socket##*.}" \
-            -c "SELECT 'postgres-' || datname, ${socket##*.} FROM pg_database WHERE NOT datistemplate AND datname <> 'postgres'" || true
-    done
 }
 
 # A database that is no longer declared keeps its backups until it is dropped.
@@ -139,7 +166,7 @@ snapshot() {
         run_item "$name" dump >"$DUMPS/$name" 9>&- || { missing+=("$name") && rm "$DUMPS/$name"; }
     done
     for name in "${directories[@]}"; do
-        [[ -e $name ]] || { missing+=("$name") && continue; }
+        if [[ ! -e $name ]] || ! check_mounted "$name" inside; then missing+=("$name") && continue; fi
         # restic would save only a link, and not the directory to which it points.
         path=$(readlink -f "$name")
         paths+=("$path")
@@ -228,6 +255,7 @@ install_files() {
 
 restore_directory() {
     local source owner mode target units stage acls status=0
+    check_mounted "$1" inside || return
     acls=$(acl_file "$1")
     IFS=$'\t' read -r _ source owner mode _ < <(describe_directory "$1") || return
     target=$(readlink -m "$1")

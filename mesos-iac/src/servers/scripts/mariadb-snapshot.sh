@@ -41,7 +41,10 @@ create_missing_definers() {
 }
 
 case $2 in
-    dump) mariadb-dump --single-transaction --routines --events --hex-blob --no-create-db --comments --max-allowed-packet=1G -- "$name" ;;
+    dump)
+        mariadb-dump --single-transaction --routines --events --hex-blob --no-create-db --comments --max-allowed-packet=1G -- "$name"
+        mariadb -NBe "SELECT concat('-- Default collation: ', @@collation_database)" --database="$name"
+        ;;
     trial) try '/^-- Dumping routines for database/' ;;
     restore)
         # host-backup passes a file, which can be read again.
@@ -68,6 +71,7 @@ case $2 in
         create=$(mariadb -NBre "CREATE DATABASE IF NOT EXISTS \`$name\`; SHOW CREATE DATABASE \`$name\`" | cut -f 2)
         : >"${UNFINISHED:-/dev/null}"
         mariadb -e "SET foreign_key_checks = 0; CREATE OR REPLACE ${create#CREATE }"
+        tail -n 1 "$dump" | sed -n 's/^-- Default collation: \([[:alnum:]_]*\)$/ALTER DATABASE COLLATE \1;/p' | mariadb --database="$name"
         # A rejected trigger must not cost the later tables. With `--force`, only the output shows errors.
         if { with_large_rows mariadb --force --database="$name" <"$dump" || echo 'ERROR of the client'; } 2>&1 | grep -a ^ERROR >&2; then
             exit 1
