@@ -1,7 +1,7 @@
 //! A cluster for the tests of hosts that pull. The hosts have the program `record` of `tests/hosts/pull/layer.sh`.
 //!
 //! `RELEASES` lists the hosts and the pool `workers` as `NAME=RELEASE`. The release `broken` never becomes healthy,
-//! `late` ends after two minutes, and `cut` disconnects the store. `CASE` adds the subject of one test.
+//! `late` ends after two minutes, `crash` restarts every six seconds, and `cut` disconnects the store. `CASE` adds the subject of one test.
 
 use mesos_iac::mirror::{Mirror, MirrorServer};
 use mesos_iac::pools::pool;
@@ -58,7 +58,11 @@ impl Declares for App {
     }
 
     fn declare(&self, cx: &mut Cx<'_>) -> Result<()> {
-        let life = if cx.get(RELEASE)? == "late" { "120" } else { "infinity" };
+        let life = match cx.get(RELEASE)?.as_str() {
+            "late" => "120",
+            "crash" => "6\nRestart=always\nRestartSec=0",
+            _ => "infinity",
+        };
         let unit = cx.add(file("/etc/systemd/system/app.service").content(UNIT.replace("infinity", life)));
         let release = cx.add(file("/etc/app.release").content(cx.get(RELEASE)? + "\n"));
         let written = cx.add(command(["record", "written"]).refresh_only().rerun_on(release));

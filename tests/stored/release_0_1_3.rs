@@ -167,7 +167,7 @@ fn staged_release_is_promoted_rolled_back_and_replaced() {
     roll(3, "rollback");
     assert_releases(&fleet, &[2, 3]);
 
-    roll(3, &format!("{PUBLISH} --set shop.release=4"));
+    roll(3, &format!("{PUBLISH} --set shop.release=4 --undo rollback"));
     assert_releases(&fleet, &[4, 3]);
     approve(&shop, &["ben", "cleo"]);
     roll(0, "promote *");

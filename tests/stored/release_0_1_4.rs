@@ -103,10 +103,15 @@ fn stage_continues_after_freeze_and_halt() {
     assert!(roll(1, "promote *").stderr.contains("winter sale"));
     shop.expect(0, "unfreeze");
     assert!(roll(1, "promote *").stderr.contains("slow pages"));
-    roll(0, "promote --continue");
+    roll(0, "promote --continue --undo halt");
     assert_releases(&fleet, &[5, 5, 2, 2]);
 
-    roll(0, "promote *");
+    assert!(
+        roll(1, "promote *")
+            .stderr
+            .contains("release 4 (by anna@controller) has taken back")
+    );
+    roll(0, "promote * --undo rollback");
     assert_releases(&fleet, &[5, 5, 5, 5]);
     roll(0, "rollback");
     assert_releases(&fleet, &[2, 2, 2, 2]);
@@ -114,10 +119,9 @@ fn stage_continues_after_freeze_and_halt() {
 
 #[test]
 fn stored_decisions_are_kept() {
-    let without_extras = "--set staged.has_extras=false";
     for (revision, options, password, decisions) in [
-        ("HEAD", without_extras, None, "halt,stage"),
-        ("HEAD", without_extras, Some("Xk3vq8Tz-earlier"), "halt,stage,secret"),
+        ("HEAD", SECOND_RELEASE, None, "halt,stage"),
+        ("HEAD", SECOND_RELEASE, Some("Xk3vq8Tz-earlier"), "halt,stage,secret"),
         (
             "HEAD",
             "--set staged.release=3 --set staged.has_extras=false",

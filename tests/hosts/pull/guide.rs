@@ -106,9 +106,13 @@ fn pull_guide_is_current() {
         "shop lab exec web-2 -- sh -c 'echo oops >/etc/nginx/conf.d/test.conf'",
         0,
     );
-    shell.run("shop publish --lab --set shop.greeting=Hello", 4);
+    shell.run("shop publish --lab --set shop.greeting=Hello --undo rollback", 4);
     shell.run("shop lab exec web-2 -- rm /etc/nginx/conf.d/test.conf", 0);
-    assert!(shell.run("shop promote --lab --continue", 0).contains("wave 1: web-2"));
+    assert!(
+        shell
+            .run("shop promote --lab --continue --undo halt", 0)
+            .contains("wave 1: web-2")
+    );
     lab.assert_greetings(["Hello"; 4]);
 
     shell.run("shop apply --lab --limit web-1 --set shop.greeting=Closed", 0);

@@ -3,6 +3,7 @@
 
 mod agents;
 mod content;
+mod decisions;
 mod events;
 mod flaky;
 mod fleet;
@@ -72,6 +73,16 @@ pub(crate) fn groups() -> Vec<Group> {
         group("past", Store::Directory, &hosts(2, &[]), past::TESTS).timed(),
         group("steering", Store::S3, &hosts(20, &["member-1"]), steering::TESTS).timed(),
         group("flaky", Store::S3, &hosts(8, &["member-1"]), flaky::TESTS).timed(),
+        group("decisions", Store::Directory, &hosts(2, &[]), decisions::TESTS).timed(),
+        group_with(
+            upgrades::use_old_release,
+            "old_decisions",
+            Store::Directory,
+            &hosts(2, &[]),
+            decisions::TESTS_OF_OLD_RELEASE,
+        )
+        .prepare(|| _ = crate::builds::earlier_release())
+        .timed(),
         guide::group(),
         from_old_release("upgrades_s3", Store::S3),
         from_old_release("upgrades_directory", Store::Directory),

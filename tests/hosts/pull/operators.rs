@@ -99,7 +99,7 @@ fn push_stays_until_it_is_replaced(site: &mut Site<'_>) {
     let before = site.apps(&[HOST]);
     site.set("PASSWORD", PASSWORD);
     site.raise(&[HOST]);
-    site.publish("", 0).assert_output_contains("--replace-pushed");
+    site.publish("", 3).assert_output_contains("--replace-pushed");
     site.await_tick(&[HOST]);
     site.assert_file(&[HOST], "/etc/password", PUSHED);
     assert_eq!(site.apps(&[HOST]), before);

@@ -142,7 +142,16 @@ impl<'s> Site<'s> {
     /// Starts `publish`, `promote` or `rollback`.
     pub(super) fn start_rollout(&self, command: &str, options: &str) -> Run<'s> {
         let defaults = "--format=json --waves=1% --confirm=1m --roll-call=1m --wave-timeout=2m";
-        self.start(&format!("{command} {}", with_defaults(options, defaults)))
+        // The guide and `decisions` have the default soak, which the last release lacks.
+        let soak = if self.state.definition.program.is_none() {
+            " --soak=0s"
+        } else {
+            ""
+        };
+        self.start(&format!(
+            "{command} {}",
+            with_defaults(options, &format!("{defaults}{soak}"))
+        ))
     }
 
     /// Makes the key of an approver, and returns the command that demands its approvals.

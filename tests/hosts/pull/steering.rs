@@ -83,8 +83,9 @@ fn late_host_keeps_its_release_beside_a_stage(site: &mut Site<'_>) {
     site.run(&format!("history {late} --from=store --last=1"), 0)
         .assert_output_contains(&format!("  release {number}"));
 
-    site.run(&format!("apply --limit={late}"), 0)
-        .assert_output_contains("still waits for `promote` here");
+    site.run(&format!("apply --limit={late}"), 4)
+        .assert_output_contains("still waits for `promote` there");
+    site.run(&format!("apply --limit={late} --override"), 0);
 
     site.state.definition = staged;
     roll(site, "promote *", 0);

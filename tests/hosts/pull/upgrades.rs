@@ -204,7 +204,7 @@ fn halted_stage_is_continued_and_rolled_back(site: &mut Site<'_>) {
     site.run("promote *", 1).assert_output_contains("sale");
     site.run("unfreeze", 0);
     site.run("promote *", 1).assert_output_contains("--undo halt");
-    site.start_rollout("promote", "--continue").wait().expect(0);
+    site.start_rollout("promote", "--continue --undo=halt").wait().expect(0);
     site.assert_rolled_out(staging);
     site.await_state(production, "behind");
 

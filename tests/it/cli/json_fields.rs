@@ -157,7 +157,7 @@ fn fields_and_metrics_of_pulling_match_the_snapshot() {
         (0, "halt"),
         (0, "freeze --reason sale"),
         (0, "unfreeze"),
-        (0, "promote --continue"),
+        (0, "promote --continue --undo halt"),
         (0, "promote *"),
         (0, "rollback"),
     ] {
@@ -165,7 +165,7 @@ fn fields_and_metrics_of_pulling_match_the_snapshot() {
     }
 
     fleet.failure = Some("no space".to_owned());
-    let third = format!("{PUBLISH} --set pulled.release=3");
+    let third = format!("{PUBLISH} --set pulled.release=3 --undo rollback");
     fleet.follow(|| fields.record(&shop, 4, &third)).unwrap();
     fleet.report(2, SimulatedNews::PushBy("anna")).unwrap();
     fields.record(&shop, 4, "status --from store --metrics pull.prom");

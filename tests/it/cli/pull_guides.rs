@@ -79,10 +79,10 @@ fn on_call_guide_is_current() {
     }
     let commit = "git init -q && git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m";
     let publish = |value: &str, hosts: &str| {
-        let line = format!("{commit} {value} && shop publish --set shop.greeting={value} --to '{hosts}'");
+        let line = format!("{commit} {value} && shop publish --set shop.greeting={value} --to {hosts}");
         fleet.follow(|| shell.run(&line, 0)).unwrap();
     };
-    publish("Bad", "*");
+    publish("Bad", "'*'");
     publish("Next", "web-1");
 
     for command in ["status", "halt", "rollback"] {
@@ -91,7 +91,7 @@ fn on_call_guide_is_current() {
     page.finish();
 
     shell.run("git switch -qc hotfix HEAD~", 0);
-    publish("Fixed", "not web-1");
+    publish("Fixed", "'not web-1' --undo rollback");
     shell.run("git switch -q -", 0);
     publish("Later", "web-1");
     assert!(shell.run("shop promote '*'", 1).contains("lacks release 5"));

@@ -395,7 +395,7 @@ fn rollback_stops_its_release_before_the_approvals() {
     let reached = site.releases();
 
     site.roll_out("rollback --to 'not web-[0-1]'").expect(3);
-    site.roll_out("promote --continue --unless-halted").expect(0);
+    site.roll_out("promote --continue").expect(0);
     assert_eq!(site.releases(), reached);
 
     approve(&site, "ben");
@@ -408,7 +408,7 @@ fn stage_drops_no_hotfix_that_waits_for_approvals() {
     let site = guarded();
     site.publish_value("2 --to web-2").expect(3);
     site.run("halt").expect(0);
-    site.roll_out("promote --continue").expect(0);
+    site.roll_out("promote --continue --undo halt").expect(0);
 
     assert_has(
         &site.publish_value("3 --to web-0").expect(1).stderr,

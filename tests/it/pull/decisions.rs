@@ -44,7 +44,7 @@ fn halt_stays_until_a_person_ends_it() {
             "publish --set simulated.release=2",
             "publish --to web-0",
             "promote *",
-            "promote * --unless-halted",
+            "promote --continue",
         ] {
             assert_has(
                 &site.roll_out(&format!("{command} --gate true")).expect(1).stderr,
@@ -266,7 +266,7 @@ fn rollback_outlasts_a_hotfix_but_not_its_correction() {
     site.publish_value("bad --to web-0").expect(0);
     assert_has(
         &site.roll_out("promote *").expect(1).stderr,
-        &["that release 4 (", "--undo rollback"],
+        &["release 4 (by anna) has taken back", "--undo rollback"],
     );
 
     sh(&site, &format!("{COMMIT} revert"));
@@ -276,15 +276,113 @@ fn rollback_outlasts_a_hotfix_but_not_its_correction() {
 }
 
 #[test]
-fn edit_after_a_rollback_gets_a_warning() {
+fn edit_after_a_rollback_needs_a_person() {
     let site = Simulation::published();
     site.publish_value("bad").expect(0);
     site.roll_out("rollback --waves 100%").expect(0);
 
     assert_has(
-        &site.publish_value("edited --plan").expect(0).stderr,
-        &["release 3 (", "has taken back a change of file[/etc/release]"],
+        &site.publish_value("edited").expect(1).stderr,
+        &[
+            "release 3 (",
+            "has taken back a change of file[/etc/release]",
+            "--undo rollback",
+        ],
     );
+    site.publish_value("edited --to web-0 --undo rollback").expect(0);
+    assert_has(&site.roll_out("promote *").expect(1).stderr, &["--undo rollback"]);
+    site.roll_out("promote * --waves 100% --undo rollback").expect(0);
+    site.publish_value("next").expect(0);
+}
+
+#[test]
+fn rollback_of_a_stage_protects_the_later_stages() {
+    let site = Simulation::published();
+    site.publish_value("bad --to web-0").expect(0);
+    site.roll_out("rollback").expect(0);
+    assert_has(
+        &site.publish_value("bad --to web-1").expect(1).stderr,
+        &["web-1: release 3", "--undo rollback"],
+    );
+}
+
+#[test]
+fn scheduled_job_repeats_no_failed_rollout() {
+    let site = Simulation::published();
+    site.publish_value("2 --gate false").expect(4);
+    assert_has(
+        &site.roll_out("promote --continue --gate true").expect(1).stderr,
+        &["the gate", "--undo halt"],
+    );
+    site.roll_out("promote --continue --gate true --undo halt").expect(0);
+    assert_eq!(site.releases(), ["2"; 7]);
+}
+
+#[test]
+fn history_has_both_ends_of_a_decision() {
+    let mut site = Simulation::published();
+    site.publish_value("2 --no-wait").expect(3);
+    site.variables.insert("MESOS_IAC_PERSON", "anna".to_owned());
+    for command in [
+        "halt --reason errors",
+        "freeze --reason sale",
+        "pause web-1 --for 1h --reason disk",
+    ] {
+        site.run(command).expect(0);
+    }
+
+    site.variables.insert("MESOS_IAC_PERSON", "ben".to_owned());
+    for command in ["unfreeze", "resume web-1"] {
+        site.run(command).expect(0);
+    }
+    site.roll_out("promote --continue --undo halt").expect(0);
+
+    let history = |options: &str| site.run(&format!("history --from store {options}")).expect(0).stdout;
+    assert_has(
+        &history("--person anna"),
+        &["halts release 2: errors", "`unfreeze`: sale", "pauses web-1"],
+    );
+    for format in ["", "--as html", "--format json"] {
+        let ends = [
+            "ends; it was halted by anna: errors",
+            "ends the freeze of anna",
+            "ends the pause of web-1",
+        ];
+        assert_has(&history(&format!("--person ben {format}")), &ends);
+    }
+}
+
+#[test]
+fn freeze_and_pause_never_get_shorter() {
+    let site = Simulation::published();
+    site.run("pause web-1 --for 1h --reason disk").expect(0);
+    assert_has(
+        &site.run("pause web-1 --for 1s --reason brief").expect(0).stdout,
+        &["longer pauses stay"],
+    );
+    site.run("freeze --reason sale").expect(0);
+    assert_has(
+        &site.run("freeze --for 1s --reason brief").expect(0).stdout,
+        &["kept the longer freeze", "sale"],
+    );
+
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    assert_has(&site.publish_value("2").expect(1).stderr, &["sale"]);
+    site.run("unfreeze").expect(0);
+    site.fleet.tick().unwrap();
+    assert_eq!(site.column("web-[0-1]", "state"), ["current", "paused"]);
+}
+
+#[test]
+fn status_fails_for_a_host_that_it_has_not_checked() {
+    let site = Simulation::published();
+    let output = site.run("status --from store --metrics out.prom").expect(4);
+    assert_has(&output.stdout, &["not checked: web-7"]);
+    assert_has(
+        &site.lab.read("out.prom"),
+        &["check_incomplete{cluster=\"simulated\"} 1"],
+    );
+    site.run("status --from store 'not web-7'").expect(0);
 }
 
 #[test]

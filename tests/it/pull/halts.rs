@@ -27,7 +27,7 @@ fn halt_ends_a_running_publisher() {
     );
     assert_has(&site.lab.read("notice"), &[r#""result":"halted""#]);
     assert_eq!(site.releases()[1..], ["1"; 6]);
-    site.roll_out("promote --continue --soak 1s").expect(0);
+    site.roll_out("promote --continue --soak 1s --undo halt").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
 }
 
@@ -156,6 +156,7 @@ fn freeze_with_a_length_ends_by_itself() {
     assert!((before..=now()).contains(&(until - 3600)), "{until}");
     site.roll_out("publish --set simulated.release=2").expect(1);
 
+    site.run("unfreeze").expect(0);
     site.run("freeze --for 1s --reason brief").expect(0);
     let head = std::fs::read(site.object("head")).unwrap();
     assert_has(&String::from_utf8_lossy(&head), &[r#""reason":"brief""#]);

@@ -170,7 +170,7 @@ fn status_checks_a_host_that_the_checkout_lacks() {
     // The host is retired, and switched off.
     site.report(6, News::Age(DAY.cast_signed()));
     assert_has(
-        &site.status("").expect(0).stdout,
+        &site.status("").expect(4).stdout,
         &["not in this checkout, so not checked: web-6\n"],
     );
 
@@ -181,7 +181,8 @@ fn status_checks_a_host_that_the_checkout_lacks() {
         assert_has(&site.status("").expect(5).stdout, &["1 silent"]);
     }
     assert_has(&site.status("web-[5-6]").expect(5).stdout, &["1 silent"]);
-    site.status("web-5,web-7").expect(0);
+    site.status("web-5").expect(0);
+    site.status("web-5,web-7").expect(4);
 }
 
 #[test]
@@ -208,7 +209,7 @@ fn status_matches_patterns_against_the_release() {
 
     // The release has no labels.
     assert_has(
-        &site.status("role=simulated,!web-0").expect(0).stdout,
+        &site.status("role=simulated,!web-0").expect(4).stdout,
         &["not in this checkout, so not checked: builders,web-6\n"],
     );
     assert!(
@@ -333,9 +334,12 @@ fn status_needs_a_current_checkout_after_a_new_read_key() {
     let mut site = Simulation::published();
     replace_read_key(&mut site);
 
-    // The host `web-7` does not pull.
     site.status("").expect(0);
-    site.status("web-5,web-7").expect(0);
+    // The host `web-7` does not pull.
+    assert_has(
+        &site.run("status --from store web-5,web-7").expect(4).stdout,
+        &["not enrolled, so not checked: web-7"],
+    );
     site.status("web-* --metrics metrics").expect(0);
     let sample = |value: u8| format!("mesos_iac_pull_check_incomplete{{cluster=\"simulated\"}} {value}\n");
     assert_has(&site.lab.read("metrics"), &[&sample(0)]);

@@ -47,7 +47,7 @@ fn each_state_has_its_exit_code_and_is_in_each_format() {
     }
     for language in ["text", "markdown", "html"] {
         let text = site
-            .status(&format!("--as {language} --metrics metrics"))
+            .run(&format!("status --from store --as {language} --metrics metrics"))
             .expect(5)
             .stdout;
         assert_has(&text, &[&STATES.map(|state| format!("1 {state}")).join(", ")]);
@@ -106,12 +106,12 @@ fn reading_needs_only_the_read_key() {
     site.keep_only_read_key();
     let before = site.objects();
     site.run("check --set simulated.release=invalid").expect(1);
-    for command in ["status --detailed-exitcode", "history"] {
+    for command in ["status web-[0-6] --detailed-exitcode", "history"] {
         site.run(&format!("{command} --from shared --set simulated.release=invalid"))
             .expect(0);
     }
     assert_eq!(site.objects(), before);
-    let gets = ["web-0", "web-[0-6]", "web-*,!web-7"].map(|hosts| {
+    let gets = ["web-0", "web-[0-6]", "web-*"].map(|hosts| {
         events(&site.status(&format!("{hosts} --format json")), "pull_release")[0]["traffic"]["gets"]
             .as_u64()
             .unwrap()
@@ -412,10 +412,13 @@ fn status_and_publish_agree_on_broken_hosts() {
 }
 
 #[test]
-fn publish_passes_only_a_healthy_push() {
+fn publish_reports_a_push_and_fails_for_an_unhealthy_one() {
     let site = Simulation::published();
     site.report(1, News::PushBy("operator"));
-    site.run_with_secret(PUBLISH).expect(0);
+    assert_has(
+        &site.run_with_secret(PUBLISH).expect(3).stdout,
+        &["a push holds back: 1"],
+    );
     site.report(1, News::UnhealthyRole("web"));
     site.run_with_secret(PUBLISH).expect(4);
 }

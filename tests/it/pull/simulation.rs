@@ -104,8 +104,14 @@ impl Simulation {
         self.fleet.report(host, news).unwrap();
     }
 
+    /// Runs `status --from store` with a definition whose hosts are all enrolled.
     pub(super) fn status(&self, options: &str) -> ProgramOutput {
-        self.run(&format!("status --from store {options}"))
+        let enrolled = fs::read_to_string(self.lab.path(".machines/simulated.pull/hosts")).unwrap_or_default();
+        let last = if enrolled.contains("web-7 ") { "7" } else { "6" };
+        let line = format!("status --from store {options}");
+        self.lab.run_with(&split_words(&line), |command| {
+            command.env("LAST_HOST", last).envs(&self.variables);
+        })
     }
 
     /// Returns one field of each selected host.

@@ -85,7 +85,10 @@ fn broken_or_halted_stage_is_not_promoted() {
     );
     site.fleet.failure = Some("no space".to_owned());
     site.roll_out("publish --set simulated.release=3 --to web-0").expect(4);
-    assert_has(&site.roll_out("promote *").expect(1).stderr, &["its rollout is halted"]);
+    assert_has(
+        &site.roll_out("promote * --undo halt").expect(1).stderr,
+        &["its rollout is halted"],
+    );
     assert_eq!(site.releases()[2..], ["1"; 5]);
 }
 
@@ -95,7 +98,7 @@ fn bad_steering_is_refused_before_anything_is_written() {
     let before = site.objects();
     for (line, message) in [
         ("publish --to db-1", "matches no host"),
-        ("publish --soak 0s", "--soak"),
+        ("publish --soak soon", "--soak"),
         ("publish --soak 25h", "--soak"),
         ("publish --gate=", "--gate"),
         ("promote", "HOST"),
@@ -132,10 +135,10 @@ fn gate_hears_of_each_wave_and_can_halt() {
     );
     assert_eq!(site.releases()[3..], ["1"; 4]);
     assert_has(
-        &site.roll_out("promote --continue").expect(1).stderr,
+        &site.roll_out("promote --continue --undo halt").expect(1).stderr,
         &["missing `--gate`"],
     );
-    site.roll_out("promote --continue --gate true").expect(0);
+    site.roll_out("promote --continue --undo halt --gate true").expect(0);
     assert_eq!(site.releases(), ["2"; 7]);
 }
 
@@ -146,7 +149,7 @@ fn halted_rollout_continues_with_its_soak() {
         .expect(3);
     site.run("halt").expect(0);
     assert_has(
-        &site.roll_out("promote --continue").expect(0).stdout,
+        &site.roll_out("promote --continue --undo halt").expect(0).stdout,
         &["healthy for 1s"],
     );
 }
@@ -299,23 +302,23 @@ fn gate_that_has_halted_a_wave_judges_it_again() {
     let site = Simulation::published();
     site.roll_out("publish --set simulated.release=2 --to web-[0-1] --gate false")
         .expect(4);
-    site.roll_out("promote --continue --gate false").expect(4);
+    site.roll_out("promote --continue --undo halt --gate false").expect(4);
     assert_eq!(site.releases()[..2], ["2", "1"]);
-    site.roll_out("promote --continue --gate 'test $MESOS_IAC_WAVE = 1'")
+    site.roll_out("promote --continue --undo halt --gate 'test $MESOS_IAC_WAVE = 1'")
         .expect(4);
-    site.roll_out("promote --continue --gate false").expect(4);
-    site.roll_out("promote --continue --gate true").expect(0);
+    site.roll_out("promote --continue --undo halt --gate false").expect(4);
+    site.roll_out("promote --continue --undo halt --gate true").expect(0);
 }
 
 #[test]
 fn scheduled_job_ends_no_halt() {
     let site = Simulation::published();
     site.roll_out("publish --set simulated.release=2 --no-wait").expect(3);
-    site.roll_out("promote --continue --unless-halted --no-wait").expect(3);
+    site.roll_out("promote --continue --no-wait").expect(3);
     site.run("halt --reason errors").expect(0);
     assert_has(
-        &site.roll_out("promote --continue --unless-halted").expect(1).stderr,
-        &["is halted", "errors"],
+        &site.roll_out("promote --continue").expect(1).stderr,
+        &["the halt of release 2 ends", "errors", "--undo halt"],
     );
     assert_eq!(site.release()["rollout"], "halted");
 }

@@ -32,7 +32,7 @@ const EXIT_CODES_HELP: &str = "Exit codes (if several apply, the last one in thi
      with --drift-exitcode: a resource has drifted
   3  a rolling update was paused, or `import` could not convert everything
      with a store: the rollout is unfinished or waits for approvals,
-     or `rollback` cannot take a host back
+     a push holds a host back, or `rollback` cannot take a host back
   1  invalid definition or command line; no host was changed
   6  a host is locked by another run, or the machine directory is locked
      with a store: another publisher has written to the store

@@ -97,6 +97,10 @@ pub(super) fn read_stored_runs(
         timeline.add(host, record);
         timeline.has_older_runs
     })?;
+    if scope.is_whole && filter.resources.is_empty() {
+        let decisions = reader.decisions()?.into_iter();
+        (decisions.filter(|origin| filter.matches_origin(origin))).for_each(|origin| timeline.add_decision(origin));
+    }
     let problem = |(host, error)| ReadProblem {
         host,
         error,

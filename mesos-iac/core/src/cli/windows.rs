@@ -12,9 +12,8 @@ use crate::compile::CompiledHost;
 use crate::fleet::{FleetEvent, HostResult};
 use crate::model::Entry;
 use crate::pull::format::{Schedule, Window};
-use crate::pull::publisher::abridge_names;
 use crate::report::View;
-use crate::words::HostName;
+use crate::words::{HostName, abridge_names};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Refuses a run outside of a change window, or one that may reboot outside of a reboot window. With `--override`,

@@ -12,13 +12,21 @@ use super::format::{
 };
 use super::site::{KeyChain, Settings, SignedList, Site, SiteError};
 use super::store::{OperatorStore, Store as _, StoreError, Tag, if_intact, in_parallel};
+use crate::state::history::RunOrigin;
 use serde::de::DeserializeOwned;
+use std::ops::ControlFlow;
 
 /// The kind of the objects in [`Index::contents`], which are JSON arrays of digests.
 pub(crate) const CONTENTS: ObjectKind = ObjectKind::new("list of objects", 64 << 20);
 
 const REPAIR_HINT: &str = "repeat an interrupted `store rotate`; if the store was damaged or restored from a backup, \
                            run `store rotate publish` and then `publish`";
+
+/// Number of times that a write of the head is repeated because another command was faster.
+pub(super) const MAX_CONFLICTS: usize = 20;
+
+/// End of the name of a copy whose head has [`Head::decided`].
+const DECISION_SUFFIX: &str = "-decision";
 
 /// A verified head, and the condition for replacing it.
 #[derive(Debug, Clone)]
@@ -128,6 +136,7 @@ impl Reader {
         head.version.keys = self.keys().number;
         head.version.step = head.version.step.saturating_add(1);
         (head.written, head.expires) = (now, now + HEAD_LIFETIME);
+        head.decided = None;
         head.pauses.retain(|_, pause| pause.until > now);
         head.freeze.take_if(|freeze| freeze.until <= now);
         for window in head.release.iter_mut().flat_map(|release| &mut release.course.windows) {
@@ -148,15 +157,29 @@ impl Reader {
         let result = put(&signed)?;
         self.site.record_seen(&self.chain, head.version);
         let Version { keys, release, step } = head.version;
-        if let Err(error) = self
-            .store
-            .put(&format!("{}{keys:04}-{release:08}-{step:010}", names::LOG), &signed)
-        {
+        let suffix = if head.decided.is_some() { DECISION_SUFFIX } else { "" };
+        let name = format!("{}{keys:04}-{release:08}-{step:010}{suffix}", names::LOG);
+        if let Err(error) = self.store.put(&name, &signed) {
             self.store.warn(&format!(
                 "the new head is in force, but the log lacks its copy: {error}"
             ));
         }
         Ok(result)
+    }
+
+    /// Returns the beginnings and ends of halts, freezes and pauses, and the uses of `--undo`, from the log.
+    pub(crate) fn decisions(&self) -> Result<Vec<RunOrigin>, StoreError> {
+        let mut copies = Vec::new();
+        self.store.list(names::LOG, |entry| {
+            copies.extend(entry.name.ends_with(DECISION_SUFFIX).then_some(entry.name));
+            ControlFlow::Continue(())
+        })?;
+
+        let decisions = in_parallel(&copies, |name| {
+            let signed = if_intact(self.store.get(name, ObjectKind::HEAD));
+            signed.map(|signed| self.verify_with_any_list(&signed?)?.1.decided)
+        })?;
+        Ok(decisions.into_iter().flatten().collect())
     }
 
     /// Reads an object in plain JSON, such as the index.
@@ -174,5 +197,31 @@ impl Reader {
             self.decode::<Shard<R>>(*digest, ObjectKind::SHARD)
         })?;
         Ok(shards.into_iter().flat_map(|shard| shard.rows).collect())
+    }
+}
+
+/// Renews the latest head with a change that leaves its release alone, even during a rollout.
+pub(crate) fn amend_head(reader: &Reader, key: &PrivateKey, change: impl Fn(&mut Head)) -> Result<Head, SiteError> {
+    for _ in 0..MAX_CONFLICTS {
+        match reader.write_head(&reader.head()?, key, &change) {
+            Err(SiteError::Store(StoreError::Conflict(_))) => {}
+            written => {
+                let head = written?.head;
+                let stored = reader.store.stat(names::HEAD)?;
+                return refuse_late_clock(stored.map_or(0, |entry| entry.time)).map(|()| head);
+            }
+        }
+    }
+    Err(StoreError::Conflict("the release".to_owned()).into())
+}
+
+/// Fails if a head from this machine has expired at `time`, which comes from the store or from hosts.
+pub(super) fn refuse_late_clock(time: u64) -> Result<(), SiteError> {
+    match time < crate::pull::now() + HEAD_LIFETIME {
+        true => Ok(()),
+        false => Err(SiteError::failed(
+            "hosts refuse each head from this machine as expired: its clock is at least 30 days behind",
+            "set the clock, and run the command again",
+        )),
     }
 }

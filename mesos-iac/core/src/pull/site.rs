@@ -8,7 +8,7 @@ mod removals;
 
 pub(crate) use {private::KeyRole, removals::Removal};
 
-use super::format::{Digest, FORMAT, FormatError, KeyList, PublicKey};
+use super::format::{Digest, EnrollOptions, FORMAT, FormatError, KeyList, PublicKey};
 use super::store::{Address, StoreError};
 use crate::words::HostName;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
@@ -123,6 +123,9 @@ pub(crate) struct PoolRecord {
     pub(crate) earlier_keys: Vec<PublicKey>,
     /// Objects that join scripts download, and that `store clean` therefore keeps.
     pub(crate) join_objects: BTreeSet<Digest>,
+    /// The options that `enroll --pool` has got so far.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) options: Option<EnrollOptions>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -244,6 +247,7 @@ impl Site {
             key: self.create_key(KeyRole::Pool)?.public(),
             earlier_keys: Vec::new(),
             join_objects: BTreeSet::new(),
+            options: None,
         };
         settings.pools.insert(name.clone(), pool.clone());
         self.save_settings(&settings).map(|()| pool)

@@ -1,7 +1,6 @@
 //! Keeps the output about hosts that pull readable, however many hosts report and whatever they write.
 
-use crate::pull::publisher::abridge_names;
-use crate::words::{HostName, fold_names, visible};
+use crate::words::{HostName, abridge_names, fold_names, visible};
 
 const MAX_GROUPS: usize = 10;
 const MAX_LINES: usize = 30;

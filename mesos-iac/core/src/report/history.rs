@@ -73,6 +73,16 @@ impl Timeline {
         };
         let groups = self.runs.entry(record.origin).or_default();
         groups.entry(outcome).or_default().insert(host.clone(), times);
+        self.drop_oldest();
+    }
+
+    /// Adds a decision such as a halt, which has no hosts.
+    pub(crate) fn add_decision(&mut self, origin: RunOrigin) {
+        self.runs.entry(origin).or_default();
+        self.drop_oldest();
+    }
+
+    fn drop_oldest(&mut self) {
         if self.runs.len() > self.max_runs {
             self.runs.pop_first();
             self.has_older_runs = true;
@@ -144,6 +154,16 @@ impl Timeline {
             });
         }
         for ((origin, groups), section) in self.runs.iter().zip(&titles).rev() {
+            entries.extend(groups.is_empty().then(|| {
+                PageEntry {
+                    section,
+                    heading: self
+                        .detail
+                        .cut_line(&visible(origin.note.as_ref().unwrap_or(&origin.command))),
+                    tags: vec![Tone::Neutral.label(self.detail.cut_line(&visible(&origin.person)))],
+                    ..PageEntry::default()
+                }
+            }));
             for (outcome, hosts) in groups {
                 let tone = match outcome.result {
                     RunResult::Succeeded => Tone::Good,

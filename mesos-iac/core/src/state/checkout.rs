@@ -20,6 +20,9 @@ pub struct Checkout {
     commits: Vec<String>,
     /// Time of the commit, in seconds since 1970.
     pub(crate) time: u64,
+    /// Time of the last of `commits`.
+    #[serde(default)]
+    oldest_time: u64,
     /// Time of the newest of `commits` that colleagues build on. A commit on top of a stale checkout does not make it
     /// current.
     shared_time: u64,
@@ -64,12 +67,24 @@ impl Checkout {
         Some(Self {
             commits: commits.iter().map(|commit| shorten(commit.id)).collect(),
             time: newest.time,
+            oldest_time: commits.last()?.time,
             shared_time: commits.iter().find(|commit| commit.is_shared).unwrap_or(newest).time,
             trees: own.clone().map(|commit| shorten(commit.tree)).collect(),
             replaced: replaced.iter().copied().map(shorten).collect(),
             author_times: own.map(|commit| commit.author_time).collect(),
             ..Self::default()
         })
+    }
+
+    pub(crate) fn name(&self) -> String {
+        self.commits.first().cloned().unwrap_or_default()
+    }
+
+    /// Returns whether a commit that existed at `time` is missing. It may be an ancestor of a younger list of commits,
+    /// and `MESOS_IAC_COMMIT` may have named something else.
+    pub(crate) fn lacks_commit(&self, id: &str, time: u64) -> bool {
+        let is_of_git = id.len() >= ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_of_git && !self.commits.contains(&shorten(id)) && self.oldest_time <= time
     }
 
     fn contains(&self, other: &Self) -> bool {
@@ -99,15 +114,17 @@ impl Checkout {
     /// # Errors
     /// The checkout lacks the work of that run.
     pub(crate) fn require_current(&self, state: &Path, catalog: &Catalog) -> Result<(), StateError> {
-        let name = |checkout: &Self| checkout.commits.first().cloned().unwrap_or_default();
         let lacks = match Self::read(state)? {
-            Some(last) if self.is_older_than(&last) => format!("commit {}", name(&last)),
+            Some(last) if self.is_older_than(&last) => format!("commit {}", last.name()),
             Some(last) if self.lacks_edits_of(&last) && last.edited_catalog != catalog.digest().ok() => {
                 "the uncommitted changes".to_owned()
             }
             _ => return Ok(()),
         };
-        Err(StateError::OlderCheckout { own: name(self), lacks })
+        Err(StateError::OlderCheckout {
+            own: self.name(),
+            lacks,
+        })
     }
 
     /// Records this checkout as that of the last run, and returns the previous one. The caller must hold the host's lock.

@@ -66,6 +66,9 @@ pub enum StateError {
     /// The host pulls, and is paused or frozen. The text has the author and the reason.
     #[error("cannot change the host: it is {}", visible(.0))]
     Paused(String),
+    /// The host pulls, and the run may bring a release that is halted, waits or was taken back.
+    #[error("cannot change the host: {}", visible(.0))]
+    HeldRelease(String),
 }
 
 /// The reason why the stored state does not belong to the host that the run targets.
@@ -133,6 +136,9 @@ impl StateError {
                  `history` names its author; `--undo` takes it back"
             }
             Self::Paused(_) => "end that with `resume` or `unfreeze`, and wait for the next tick; or add `--override`",
+            Self::HeldRelease(_) => {
+                "apply from the commit that the host runs, which `status --from store` names; or add `--override`"
+            }
             Self::Io { .. } => "check the disk of the host, and try again",
         }
     }

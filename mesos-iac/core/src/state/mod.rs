@@ -17,6 +17,7 @@ mod lock;
 mod masked_files;
 pub(crate) mod originals;
 mod owner;
+pub(crate) mod pulled_release;
 pub(crate) mod pushes;
 mod relations;
 mod reports;

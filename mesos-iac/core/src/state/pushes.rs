@@ -8,7 +8,6 @@ use crate::file_lock::FileLock;
 use crate::model::Ledger;
 use crate::words::ResourceId;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
@@ -107,18 +106,6 @@ impl PushLog {
             let StoredPause { author, reason, .. } = pause.filter(|pause| pause.until > now)?;
             Some(format!("{verb} by {author}: {reason}"))
         })
-    }
-
-    /// Returns the release that waits for a promotion to this host, unless the push has the commit of its bundle.
-    pub(crate) fn find_waiting_release(&self, push: &RunOrigin) -> Option<u64> {
-        let state: Value = serde_json::from_slice(&fs::read(self.directory.join(PULL_STATE_FILE)).ok()?).ok()?;
-        let own = state["bundles"]["newest"]["origin"]["commit"]["id"].as_str();
-        let has_own_commit = push.commit.as_ref().is_some_and(|commit| own == Some(&commit.id));
-
-        let is_waiting = state["rows"]["own"]["is_staged"].as_bool() == Some(true) && !has_own_commit;
-        state["trust"]["head"]["version"]["release"]
-            .as_u64()
-            .filter(|_| is_waiting)
     }
 
     /// Keeps pushes and other pulls out. Returns `None` if one is in progress.

@@ -41,6 +41,22 @@ pub fn fold_names<'a>(names: impl IntoIterator<Item = &'a HostName>) -> String {
     folded.collect::<Vec<_>>().join(",")
 }
 
+/// Folds as many names as fit into a few lines, and counts the others.
+#[cfg(feature = "controller")]
+pub(crate) fn abridge_names(names: &[HostName]) -> String {
+    // Folding takes quadratic time for names without a pattern, so start with a few.
+    let (mut shown, mut text) = (0, String::new());
+    while shown < names.len() {
+        let count = names.len().min(2 * shown + 1);
+        let longer = fold_names(&names[..count]);
+        if longer.len() > 300 {
+            return format!("{text} and {} more", names.len() - shown);
+        }
+        (shown, text) = (count, longer);
+    }
+    text
+}
+
 fn format_group_as_pattern((stem, rest, _): &GroupKey, members: &[(u64, usize)]) -> String {
     match members {
         [] => return format!("{stem}{rest}"),

@@ -33,6 +33,8 @@ pub use duration::{DurationError, HumanDuration};
 #[cfg(feature = "controller")]
 pub(crate) use escape::escape_each_line;
 pub(crate) use escape::visible;
+#[cfg(feature = "controller")]
+pub(crate) use fold::abridge_names;
 pub use fold::fold_names;
 pub use host_pattern::{HostPattern, PatternError};
 pub(crate) use join_list::join_list;

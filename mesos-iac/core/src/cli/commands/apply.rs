@@ -39,7 +39,7 @@ pub(in crate::cli) struct ApplyArguments {
     /// Remove resources that earlier runs created and that are no longer defined; see `orphans`
     #[arg(long)]
     pub(in crate::cli) prune: bool,
-    /// Ignore closed windows, pauses and a freeze; the history records that
+    /// Ignore windows, pauses, a freeze and held releases; the history records that
     #[arg(long = "override")]
     pub(in crate::cli) overrides: bool,
     /// Time limit for the new login that must work after a change, and for a command after a stop [default: 1m]

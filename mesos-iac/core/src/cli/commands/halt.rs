@@ -1,7 +1,7 @@
 //! The commands `halt`, `freeze` and `unfreeze`. Each writes only the head, so it takes the same time for any number of
 //! hosts, and needs no approval.
 
-use super::pause::print;
+use super::pause::{describe_decision, print};
 use crate::cli::error::CliError;
 use crate::cli::hooks::NotifyArgument;
 use crate::cli::run_origin::person;
@@ -9,7 +9,7 @@ use crate::cli::session::OutputSettings;
 use crate::cli::store_access::{SHORT_PATIENCE, StoreArguments};
 use crate::pull::format::{Head, Pause};
 use crate::pull::now;
-use crate::pull::publisher::amend_head;
+use crate::pull::reader::amend_head;
 use crate::report::history::format_time;
 use crate::words::{HumanDuration, visible};
 use serde_json::json;
@@ -50,6 +50,13 @@ fn parse_reason(text: &str) -> Result<String, String> {
     Pause::check_reason(text).map(|()| text.to_owned())
 }
 
+fn describe_end(freeze: &Pause) -> String {
+    match freeze.until {
+        Pause::ENDLESS => "`unfreeze`".to_owned(),
+        until => format_time(until.saturating_mul(1000)),
+    }
+}
+
 impl HaltArguments {
     /// Halts a release that has yet to reach hosts, and sets `freeze`. Returns the new head, and whether this command has halted it.
     fn write(
@@ -75,7 +82,15 @@ impl HaltArguments {
                 let earlier = release.halted.take().map(|earlier| format!("; before: {earlier}"));
                 release.halted = Some(reason.clone() + &earlier.unwrap_or_default());
             }
-            head.freeze = freeze.cloned().or(head.freeze.take());
+            if let Some(freeze) = freeze {
+                let longest = freeze.clone().or_longer(head.freeze.take());
+                let text = format!("freezes all hosts until {}: {}", describe_end(&longest), self.reason);
+                head.freeze = Some(longest);
+                head.decided = Some(describe_decision(terminal, "freeze", &text));
+            } else if has_halted.get() {
+                let text = format!("halts release {}: {}", head.version.release, self.reason);
+                head.decided = Some(describe_decision(terminal, "halt", &text));
+            }
         })?;
         if has_halted.get() {
             let release = head.version.release;
@@ -130,16 +145,20 @@ pub(in crate::cli) fn freeze(
         }),
     };
     let (head, has_halted) = arguments.halt.write(terminal, machines, cluster, Some(&freeze))?;
-    let end = arguments.length.map_or_else(
-        || "`unfreeze`".to_owned(),
-        |_| format_time(freeze.until.saturating_mul(1000)),
-    );
+    let (asked, freeze) = (&freeze, head.freeze.as_ref().unwrap_or(&freeze));
+    let end = describe_end(freeze);
     let halted = has_halted.then_some(head.version.release);
     let rest = halted
         .map(|release| format!(", and halted release {release}"))
         .unwrap_or_default();
-    let text =
-        format!("froze all hosts from the next tick until {end}{rest}; `status --from store` shows which hosts obey");
+    let start = match freeze == asked {
+        true => format!("froze all hosts from the next tick until {end}"),
+        false => visible(&format!(
+            "kept the longer freeze of {} until {end} ({})",
+            freeze.author, freeze.reason
+        )),
+    };
+    let text = format!("{start}{rest}; `status --from store` shows which hosts obey");
     print(
         terminal,
         &text,
@@ -158,10 +177,13 @@ pub(in crate::cli) fn unfreeze(
     let was_frozen = access.reader.head()?.head.freeze_at(now()).is_some();
     let mut text = "the hosts are not frozen".to_owned();
     if was_frozen {
-        let head = amend_head(&access.reader, &access.publish_key()?, |head| head.freeze = None)?;
+        let head = amend_head(&access.reader, &access.publish_key()?, |head| {
+            let text = (head.freeze.take()).map(|it| format!("ends the freeze of {}: {}", it.author, it.reason));
+            head.decided = text.map(|text| describe_decision(terminal, "unfreeze", &text));
+        })?;
         let is_halted = head.release.is_some_and(|release| release.halted.is_some());
         let rest = if is_halted {
-            "; the rollout stays halted until `promote --continue`"
+            "; the rollout stays halted until `promote --continue --undo halt`"
         } else {
             ""
         };

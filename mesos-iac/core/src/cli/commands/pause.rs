@@ -9,10 +9,11 @@ use crate::cli::session::OutputSettings;
 use crate::cli::store_access::{SHORT_PATIENCE, StoreAccess, StoreArguments};
 use crate::model::Cluster;
 use crate::pull::format::{Head, Id, ObjectKind, Pause, name_id};
-use crate::pull::publisher::{abridge_names, amend_head};
+use crate::pull::reader::amend_head;
 use crate::pull::site::Removal;
 use crate::report::history::format_time;
-use crate::words::{HostName, HumanDuration};
+use crate::state::history::RunOrigin;
+use crate::words::{HostName, HumanDuration, abridge_names};
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashSet};
 use std::io::Write as _;
@@ -108,7 +109,16 @@ pub(in crate::cli) fn pause(
     let pause = pause
         .map_err(|message| CliError::usage(message).with_hint("use for example `--for 4h --reason 'disk swap'`"))?;
     let Selected { access, rows, .. } = arguments.target.open(machines, cluster)?;
-    let add = |head: &mut Head| head.pauses.extend(rows.iter().map(|(_, id)| (*id, pause.clone())));
+    let hosts: Vec<HostName> = rows.iter().map(|(name, _)| name.clone()).collect();
+    let (names, end) = (abridge_names(&hosts), format_time(pause.until * 1000));
+    let add = |head: &mut Head| {
+        for (_, id) in &rows {
+            let longest = pause.clone().or_longer(head.pauses.remove(id));
+            head.pauses.insert(*id, longest);
+        }
+        let text = format!("pauses {names} until {end}: {}", pause.reason);
+        head.decided = Some(describe_decision(terminal, "pause", &text));
+    };
     let mut trial = access.reader.head()?.head;
     trial.pauses.retain(|_, pause| pause.until > now);
     add(&mut trial);
@@ -121,13 +131,14 @@ pub(in crate::cli) fn pause(
         return Err(CliError::usage(message)
             .with_hint("select fewer hosts, shorten the reason, or pause all hosts with `freeze`"));
     }
-    amend_head(&access.reader, &access.publish_key()?, add)?;
-    let hosts: Vec<HostName> = rows.into_iter().map(|(name, _)| name).collect();
-    let text = format!(
-        "paused {} from the next tick until {}",
-        abridge_names(&hosts),
-        format_time(pause.until * 1000)
-    );
+    let head = amend_head(&access.reader, &access.publish_key()?, add)?;
+    let has_longer = rows.iter().any(|(_, id)| head.pauses.get(id) != Some(&pause));
+    let rest = if has_longer {
+        "; longer pauses stay until `resume`"
+    } else {
+        ""
+    };
+    let text = format!("paused {names} from the next tick until {end}{rest}");
     print(
         terminal,
         &text,
@@ -165,10 +176,17 @@ pub(in crate::cli) fn resume(
     } else {
         amend_head(&access.reader, &access.publish_key()?, |head| {
             head.pauses.retain(|id, _| !ids.contains(id));
+            let text = format!("ends the pause of {}", abridge_names(&hosts));
+            head.decided = Some(describe_decision(terminal, "resume", &text));
         })?;
         format!("resumed {} from the next tick", abridge_names(&hosts))
     };
     print(terminal, &text, &json!({ "event": "resumed", "hosts": hosts }))
+}
+
+/// Returns the entry of the history for a command that only writes the head.
+pub(super) fn describe_decision(terminal: OutputSettings<'_>, command: &str, text: &str) -> RunOrigin {
+    RunOrigin::new(command, person(terminal.environment)).to_decision(text)
 }
 
 pub(super) fn print(terminal: OutputSettings<'_>, text: &str, json: &Value) -> Result<ExitCode, CliError> {

@@ -140,5 +140,13 @@ fn check_coverage(status: &PullStatus, source: &StoreSource) -> Result<(), CliEr
             "get the current definition and {directory} from Git; a `publish` from there replaces the manifest"
         )));
     }
+    if status.is_incomplete() {
+        return Err(
+            CliError::failed("some selected hosts or pools are not checked").with_hint(format!(
+                "get the current definition and {directory} from Git, select only hosts that pull, or run `enroll`; \
+             `enroll HOST --remove --force` retires a host"
+            )),
+        );
+    }
     Ok(())
 }

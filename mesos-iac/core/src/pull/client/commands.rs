@@ -85,7 +85,10 @@ pub(crate) fn run(
         "status" | "pause" | "resume" => {
             let mut client = Client::open(host, directory)?;
             match command {
-                "pause" => directory.save(PAUSE, &parse_pause(&options, client.now())?)?,
+                "pause" => {
+                    let pause = parse_pause(&options, client.now())?;
+                    directory.save(PAUSE, &pause.or_longer(directory.load(PAUSE)))?;
+                }
                 "resume" => {
                     directory.remove(PAUSE)?;
                     // `apply` reads the pause of the latest tick. A tick that is running leaves that to the next one.

@@ -41,9 +41,10 @@ const AGENT_DIRECTORIES: [&str; 4] = [
 pub(super) fn enroll(
     host: &dyn Host,
     directory: &PullDirectory,
-    settings: Enrollment,
+    mut settings: Enrollment,
     is_template: bool,
 ) -> Result<Option<Enrolled>> {
+    settings.keep_omitted_options(directory.load(SETTINGS).as_ref());
     check_requirements(host, &settings, is_template)?;
     create_directory(&directory.path)?;
     let _lock = directory.lock()?;

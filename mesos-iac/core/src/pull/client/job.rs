@@ -59,6 +59,12 @@ pub(super) struct Findings {
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "default_if_unreadable")]
     pub(super) unmanaged: Option<Survey>,
     pub(super) awaits_reboot: bool,
+    /// The automatic restarts of services up to the end of the release, as `crashes::count_restarts` returns them.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) restarts: String,
+    /// ID of the rollout for which they were counted. One that continues after a halt forgives earlier restarts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) counted_for: Option<String>,
 }
 
 impl Findings {

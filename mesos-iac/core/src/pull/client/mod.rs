@@ -10,6 +10,7 @@ mod choice;
 mod commands;
 mod connection;
 mod coordinator;
+mod crashes;
 mod directory;
 mod engine;
 mod enroll;

@@ -37,6 +37,9 @@ impl Client<'_> {
             agent: self.directory.agent(CURRENT).ok().as_deref().and_then(digest_in_name),
             bundle: newest.map(|attempt| attempt.bundle),
             progress: state.progress(),
+            pushed_over: (state.bundles.installed())
+                .filter(|it| it.progress == Progress::Applied && matches!(state.progress(), Progress::Pushed(_)))
+                .map(|attempt| attempt.bundle),
             roles: findings.roles,
             failed_checks: findings.failed_checks,
             drained_hosts: findings.drained_hosts,

@@ -9,7 +9,9 @@ use super::trust::Trust;
 use super::{ARGUMENT, Result, is_outage};
 use crate::collect::CollectTree as _;
 use crate::model::run::turns::Health;
-use crate::pull::format::{DAY, Digest, Enrollment, HostKeys, NO_DRIFT_CHECK, NO_REPAIR, Pause, PrivateKey, Progress};
+use crate::pull::format::{
+    CRASHED_SERVICE, DAY, Digest, Enrollment, HostKeys, NO_DRIFT_CHECK, NO_REPAIR, Pause, PrivateKey, Progress,
+};
 use crate::pull::store::Login;
 use crate::state::history::{HistoryDirectory, RunOrigin};
 use crate::state::pushes::{PULL_USER, PushLog};
@@ -148,7 +150,8 @@ impl<'h> Client<'h> {
         let is_closed = windows.map_or(self.state.is_closed, |(is_open, _)| !is_open);
         self.state.freeze = self.current_freeze();
         let state = &mut self.state;
-        let must_check = state.is_soaking() && state.must_answer_roll_call();
+        let has_crash = (state.bundles.findings.problem.as_ref()).is_some_and(|it| it.starts_with(CRASHED_SERVICE));
+        let must_check = (state.is_soaking() || has_crash && state.is_in_rollout()) && state.must_answer_roll_call();
         if must_check || state.pause.is_some() && pause.is_none() || state.is_closed && !is_closed {
             state.bundles.checked = None;
         }

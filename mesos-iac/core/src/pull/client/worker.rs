@@ -1,5 +1,6 @@
 //! Executes a job in the agent that its bundle names.
 
+use super::crashes::{count_restarts, find_crashed_service};
 use super::engine::{Engine, RunOutcome, RunRequest, retry};
 use super::job::{Findings, Job, JobResult, Task, cut_message};
 use super::pushes::{drop_resolved_pushes, find_conflict, has_failed, name_grantors};
@@ -12,7 +13,9 @@ use crate::collect::CollectTree as _;
 use crate::converge::is_drain_in_place;
 use crate::model::{Catalog, ChangeCause, Entry, Step, UsedFacts, short_role_name};
 use crate::plan::{Certainty, Plan, Planned};
-use crate::pull::format::{Digest, FAILED_PUSH, Mark, NO_DRIFT_CHECK, ObjectKind, Progress, Push, resource_mark};
+use crate::pull::format::{
+    CRASHED_SERVICE, Digest, FAILED_PUSH, Mark, NO_DRIFT_CHECK, ObjectKind, Progress, Push, resource_mark,
+};
 use crate::state::history::{self, HistoryDirectory, RunOrigin, RunResult};
 use crate::state::pushes::{PULL_USER, PushLog, PushRecord};
 use crate::state::{Hold, StateError, UndoLog, UnfinishedRoles};
@@ -109,6 +112,11 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
     }
     let mut findings = plan.map(Findings::of_plan).unwrap_or_default();
     findings.awaits_reboot = awaits_reboot;
+    let Findings {
+        restarts, counted_for, ..
+    } = &client.state.bundles.findings;
+    findings.counted_for = client.state.trust.release().map(|it| it.origin.id.clone());
+    let is_counted = attempt.is_none() && findings.counted_for == *counted_for;
     findings.problem = match (worker.engine.check_roles(&mut findings), &progress) {
         (Err(error), _) => Some(cut_message(format!("{NO_DRIFT_CHECK}: {error}"))),
         (_, Progress::Pushed(push)) if has_failed(state, push) => Some(format!(
@@ -117,7 +125,13 @@ fn try_work(client: &Client<'_>, job: &Job) -> Result<(Progress, Findings)> {
         _ if client.read_ledger().is_ok_and(|ledger| !ledger.damage.is_none()) => {
             Some(format!("{NO_DRIFT_CHECK}: the stored state is corrupt"))
         }
+        _ if is_counted && client.state.is_soaking() => find_crashed_service(client.host, &worker.catalog, restarts)
+            .map(|unit| format!("{CRASHED_SERVICE}: {unit}")),
         _ => None,
+    };
+    findings.restarts = match is_counted {
+        true => restarts.clone(),
+        false => count_restarts(client.host, &worker.catalog),
     };
     findings.unmanaged = survey_for_report(&worker.catalog);
     Ok((progress, findings))

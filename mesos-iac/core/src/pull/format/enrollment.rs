@@ -27,6 +27,26 @@ pub(crate) struct Enrollment {
     /// The newest approvals at the time of the enrollment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) approved: Option<Serial>,
+    /// The options that the person has given. An enrolled host keeps its values of the others, and does not store this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) given: Option<EnrollOptions>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct EnrollOptions {
+    pub(crate) every: Option<HumanDuration>,
+    pub(crate) drift_every: Option<HumanDuration>,
+    pub(crate) repairs_drift: Option<bool>,
+}
+
+impl Enrollment {
+    pub(crate) fn keep_omitted_options(&mut self, old: Option<&Self>) {
+        if let Some((given, old)) = self.given.take().zip(old) {
+            self.every = given.every.unwrap_or(old.every);
+            self.drift_every = given.drift_every.unwrap_or(old.drift_every);
+            self.repairs_drift = given.repairs_drift.unwrap_or(old.repairs_drift);
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

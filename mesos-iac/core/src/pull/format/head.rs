@@ -118,6 +118,9 @@ pub(crate) struct Head {
     /// A pause of all hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) freeze: Option<Pause>,
+    /// The decision of a person that begins or ends with this head. The next head lacks it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) decided: Option<RunOrigin>,
 }
 
 impl Head {
@@ -229,6 +232,11 @@ impl Pause {
     const MAX_REASON_BYTES: usize = 200;
     /// The end of a freeze that lasts until `unfreeze`: the last second of the year 9999.
     pub(crate) const ENDLESS: u64 = 253_402_300_799;
+
+    /// Returns the one that ends last, so that a person does not cut short what another one has decided.
+    pub(crate) fn or_longer(self, earlier: Option<Self>) -> Self {
+        earlier.filter(|earlier| earlier.until > self.until).unwrap_or(self)
+    }
 
     pub(crate) const fn verb(&self) -> &'static str {
         if self.is_freeze { "frozen" } else { "paused" }

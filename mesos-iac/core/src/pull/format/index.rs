@@ -2,7 +2,6 @@
 
 use super::{Digest, FormatError, Id, ObjectKind, Release};
 use crate::state::history::RunOrigin;
-use crate::words::{HostName, ResourceId};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +44,7 @@ pub(crate) struct Row {
     pub(crate) proven: Option<Digest>,
     /// ID of the latest push that the bundle may undo.
     pub(crate) replaces_push: Option<String>,
-    /// Object with the [`resource_mark`] of each orphan that the host removes.
+    /// Object with the mark of each orphan that the host removes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) prunes: Option<Digest>,
     /// True if the host runs the bundle for this rollout even if it has applied it, in order to prune or to reboot.
@@ -83,6 +82,18 @@ pub(crate) struct RowReleases {
     /// True if the newest release lacks the commit of that bundle.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_ahead: bool,
+    /// True if the rollout of that bundle was halted, and another release has followed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_halted: bool,
+    /// The start of the commit that the host runs before the rollout, or to which it goes back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) commit: Option<String>,
+    /// True if the staged bundle changes a role that needs `apply`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) needs_apply: bool,
+    /// The marks of the changes that rollbacks have taken back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) restored: Vec<Mark>,
     /// The release to which `rollback` returns.
     pub(crate) previous: Option<u64>,
     /// The other bundles that the host may run, with their releases.
@@ -151,22 +162,4 @@ pub(crate) type Mark = u64;
 
 pub(crate) fn mark(digest: Digest) -> Mark {
     Mark::from_be_bytes(std::array::from_fn(|index| digest.0[index]))
-}
-
-/// Returns the mark of the name of a resource, which is equal on hosts that differ only in their names.
-pub(crate) fn resource_mark(id: &ResourceId, host: &HostName) -> Mark {
-    mark(Digest::of(mask_name(&id.to_string(), host.as_str()).as_bytes()))
-}
-
-/// Replaces the name of the host, unless it is only a part of a longer word.
-pub(crate) fn mask_name(text: &str, name: &str) -> String {
-    let (mut masked, mut copied) = (String::new(), 0);
-    for (start, _) in text.match_indices(name) {
-        let end = start + name.len();
-        if !text[..start].ends_with(char::is_alphanumeric) && !text[end..].starts_with(char::is_alphanumeric) {
-            masked.extend([&text[copied..start], "HOST"]);
-            copied = end;
-        }
-    }
-    masked + &text[copied..]
 }

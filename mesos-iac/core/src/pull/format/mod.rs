@@ -17,6 +17,9 @@ mod report;
 mod tests;
 mod window;
 
+#[cfg(feature = "controller")]
+pub(crate) use crate::state::pulled_release::mask_name;
+pub(crate) use crate::state::pulled_release::resource_mark;
 pub(crate) use {approval::*, bundle::*, bytes::*, enrollment::*, head::*, index::*, keys::*, report::*, window::*};
 
 use serde::Serialize;

@@ -29,6 +29,7 @@ pub(crate) const REFUSED_OBJECT: &str = "invalid ";
 pub(crate) const NO_DRIFT_CHECK: &str = "cannot check for drift";
 pub(crate) const NO_REPAIR: &str = "cannot repair drift";
 pub(crate) const FAILED_PUSH: &str = "the latest push has not succeeded";
+pub(crate) const CRASHED_SERVICE: &str = "a service has ended and restarted since the release";
 
 /// The latest state of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +100,9 @@ pub(crate) struct Report {
     /// The newest approvals that the host has seen.
     #[serde(default)]
     pub(crate) approved: Serial,
+    /// With [`Progress::Pushed`], the last bundle that the host has applied completely.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pushed_over: Option<Digest>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,9 +5,11 @@ use super::manifest::{Manifest, Record, Tables};
 use super::records::compare;
 use super::release::Past;
 use super::standing::{Phase, TakenBack};
-use super::{Event, Frontend, Publisher, Refusal, abridge_names};
+use super::states::State;
+use super::{Frontend, Publisher, Refusal, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::pull::format::Mark;
+use crate::state::history::RunOrigin;
 use crate::words::{HostName, visible};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,33 +40,26 @@ impl Decision {
     /// Returns the name, and the way to keep the decision.
     pub(crate) const fn describe(self) -> (&'static str, &'static str) {
         match self {
-            Self::Halt => ("halt", "`promote --continue` or `rollback` ends a halt"),
+            Self::Halt => ("halt", "`rollback` goes back instead"),
             Self::Stage => (
                 "stage",
                 "select hosts with `--to`, or finish the earlier release with `promote` first",
             ),
             Self::Commit => ("commit", "publish from a checkout that contains all of that release"),
-            Self::Rollback => ("rollback", "publish a commit that corrects the fault"),
+            Self::Rollback => ("rollback", "make sure that the commit corrects the fault"),
             Self::Access => ("access", "publish a commit that restores no ended access"),
             Self::Secret => ("secret", "publish a commit with the current values of the secrets"),
         }
     }
 }
 
+/// The hosts and pools for each decision and its description.
 #[derive(Default)]
-pub(super) struct Undone {
-    /// The hosts and pools for each decision and its description.
-    decisions: BTreeMap<(Decision, String), Vec<HostName>>,
-    /// The hosts and pools for each warning about a decision that only a person can judge.
-    doubts: BTreeMap<String, Vec<HostName>>,
-}
+pub(super) struct Undone(BTreeMap<(Decision, String), Vec<HostName>>);
 
 impl Undone {
     pub(super) fn add(&mut self, decision: Decision, text: String, host: Option<&HostName>) {
-        self.decisions
-            .entry((decision, text))
-            .or_default()
-            .extend(host.cloned());
+        self.0.entry((decision, text)).or_default().extend(host.cloned());
     }
 }
 
@@ -179,9 +174,8 @@ impl Manifest {
         is_same_release: bool,
     ) -> impl Iterator<Item = (&'m HostName, &'m Record, &'m Record)> {
         // A host that has waited only for approvals has had the check.
-        let is_added = move |name| {
-            !self.outline.outside.contains(name) && (!is_same_release || last.outline.outside.contains(name))
-        };
+        let is_added =
+            move |name| self.state(name).is_selected() && !(is_same_release && last.state(name).is_selected());
         let added = self.records.iter().filter(move |(name, _)| is_added(*name));
         added.filter_map(|(name, new)| Some((name, last.predecessor(name, new)?, new)))
     }
@@ -226,12 +220,13 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     /// Refuses to undo a decision that `--undo` does not name. `unknown` is the result of [`Self::compare_commits`].
+    /// Returns the entry of the history, if decisions end.
     pub(super) fn check_decisions(
         &mut self,
         past: &Past,
         launch: &mut Launch,
         unknown: &BTreeMap<u64, String>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Option<RunOrigin>, Refusal> {
         self.find_halt_and_stage(past, launch);
         launch.find_lost_hosts(past);
         launch.find_returning_content(past, unknown);
@@ -241,31 +236,22 @@ impl<F: Frontend> Publisher<'_, F> {
             launch.forget_answered_rollbacks(&past.last);
         }
 
-        for (text, hosts) in &launch.undone.doubts {
-            let message = visible(&format!("{}: {text}", abridge_names(hosts)));
-            self.frontend.notify(Event::Warning { message });
-        }
-
-        let (mut details, mut refused) = (Vec::new(), BTreeSet::new());
-        for ((decision, text), hosts) in std::mem::take(&mut launch.undone.decisions) {
-            let text = visible(&if hosts.is_empty() {
-                text
-            } else {
-                format!("{}: {text}", abridge_names(&hosts))
-            });
-            let message = if self.request.undoes.contains(&decision) {
-                text
+        let (mut details, mut refused, mut ended) = (Vec::new(), BTreeSet::new(), Vec::new());
+        for ((decision, text), hosts) in std::mem::take(&mut launch.undone.0) {
+            let separator = if hosts.is_empty() { "" } else { ": " };
+            let text = visible(&format!("{}{separator}{text}", abridge_names(&hosts)));
+            let is_implied = decision == Decision::Halt && launch.origin.command == "rollback";
+            if is_implied || self.request.undoes.contains(&decision) {
+                ended.push(text.clone());
+                self.warn(text);
             } else if self.request.is_plan {
-                format!("{text}; that needs `--undo {}`", decision.describe().0)
-            } else {
-                let is_first = refused.insert(decision);
-                details.extend((is_first || details.len() < MAX_DETAILS).then_some(text));
-                continue;
-            };
-            self.frontend.notify(Event::Warning { message });
+                self.warn(format!("{text}; that needs `--undo {}`", decision.describe().0));
+            } else if refused.insert(decision) || details.len() < MAX_DETAILS {
+                details.push(text);
+            }
         }
         if refused.is_empty() {
-            return Ok(());
+            return Ok((!ended.is_empty()).then(|| launch.origin.to_decision(&ended.join("\n"))));
         }
 
         let (names, mut ways): (Vec<_>, Vec<_>) = refused.into_iter().map(Decision::describe).unzip();
@@ -281,27 +267,27 @@ impl<F: Frontend> Publisher<'_, F> {
         })
     }
 
-    fn find_halt_and_stage(&mut self, past: &Past, launch: &mut Launch) {
+    fn find_halt_and_stage(&self, past: &Past, launch: &mut Launch) {
         let Some(release) = past.release() else { return };
-        let goes_back = launch.origin.command == "rollback";
-        if let Some(reason) = release.halt_by_person(!self.request.overrides) {
-            let message = format!("the halt of release {} ends; it was {reason}", past.number());
-            match goes_back || self.request.only_continues() {
-                true => self.frontend.notify(Event::Warning { message }),
-                false => launch.undone.add(Decision::Halt, message, None),
-            }
+        // A scheduled `promote` must not repeat a failed rollout, whereas `publish` brings its correction.
+        let failure = release.halted.as_ref().filter(|_| launch.origin.command == "promote");
+        let by_person = release.halt_by_person(!self.request.overrides).map(str::to_owned);
+        if let Some(reason) = by_person.or_else(|| Some(format!("halted: {}", failure?))) {
+            let text = format!("the halt of release {} ends; it was {reason}", past.number());
+            launch.undone.add(Decision::Halt, text, None);
         }
 
-        if self.request.stage.is_none() && !launch.is_promotion && !goes_back && !release.course.is_rollback {
-            let text = format!(
-                "{} still waits for `promote`, which a release to all hosts would skip",
-                past.last.describe(past.number())
-            );
-            for name in past
+        if self.request.stage.is_none()
+            && !launch.is_promotion
+            && !launch.course.is_rollback
+            && !release.course.is_rollback
+        {
+            let waiting = past.last.describe(past.number());
+            let text = format!("{waiting} still waits for `promote`, which a release to all hosts would skip");
+            for (name, _) in past
                 .last
-                .staged
-                .keys()
-                .filter(|name| past.last.outline.outside.contains(*name))
+                .waiting()
+                .filter(|(_, it)| matches!(it, State::Staged | State::Ahead))
             {
                 launch.undone.add(Decision::Stage, text.clone(), Some(name));
             }
@@ -404,38 +390,19 @@ impl Launch {
         }
     }
 
-    /// Finds the hosts on which a release changes again what a rollback has restored.
+    /// Finds the hosts on which a release changes again what a rollback has restored. Only a person can tell whether
+    /// that corrects the fault, unless the commit is a hotfix with other content.
     fn find_relapses(&mut self, last: &Manifest) {
-        let mut rollbacks = BTreeMap::<u64, Vec<_>>::new();
         for (name, old, new) in self.manifest.list_added(last, self.is_same_release) {
             for undone in &old.standing.taken_back {
-                rollbacks
-                    .entry(undone.rollback)
-                    .or_default()
-                    .push((name, old, new, undone));
-            }
-        }
-
-        for (number, hosts) in rollbacks {
-            let source = last.describe(number);
-            // A correction on any host may be that of the fault.
-            let returns = hosts
-                .iter()
-                .all(|(_, _, new, undone)| undone.is_part_of(&new.fingerprint));
-
-            for (name, old, new, undone) in hosts {
-                let names = self.manifest.tables.list(list_changed_parts(undone, old, new));
-                if names.is_empty() {
-                    continue;
+                let mut parts = list_changed_parts(undone, old, new);
+                if self.manifest.outline.lacks_commit_of(undone.release) {
+                    parts.retain(|id| undone.parts[id] == new.fingerprint.content_of(*id));
                 }
-                if returns {
-                    let text = format!("all changes return that {source} has taken back");
+                let names = self.manifest.tables.list(parts);
+                if !names.is_empty() {
+                    let text = format!("{} has taken back a change of {names}", last.describe(undone.rollback));
                     self.undone.add(Decision::Rollback, text, Some(name));
-                } else if !self.manifest.outline.lacks_commit_of(undone.release) {
-                    let text = format!(
-                        "{source} has taken back a change of {names}; its fault returns unless this release corrects it"
-                    );
-                    self.undone.doubts.entry(text).or_default().push(name.clone());
                 }
             }
         }

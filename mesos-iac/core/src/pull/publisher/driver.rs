@@ -3,14 +3,15 @@
 use super::drafts::Definition;
 use super::inquiries::Obstacles;
 use super::manifest::{Manifest, Root, store_index};
+use super::release::push_id;
 use super::rollout::{Node, Rollout, Status, Step};
 use super::windows::note_pauses_and_windows;
-use super::{Event, Frontend, Publisher, Rules, abridge_names, timed};
+use super::{Event, Frontend, Publisher, Rules, abridge_names, group, timed};
 use crate::model::Diff;
 use crate::plan::{Plan, Planned, PlannedResource};
-use crate::pull::format::{HEAD_LIFETIME, Head, Id, Index, PrivateKey, Progress, Release, Report, names};
+use crate::pull::format::{Head, Index, Progress, Release, Report};
 use crate::pull::reader::reports::{Received, has_left};
-use crate::pull::reader::{CurrentHead, Reader};
+use crate::pull::reader::{CurrentHead, MAX_CONFLICTS};
 use crate::pull::site::SiteError;
 use crate::pull::store::{StoreError, in_parallel};
 use crate::words::{HostName, HumanDuration};
@@ -18,11 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-/// Number of times that a write of the head is repeated because another command was faster.
-const MAX_CONFLICTS: usize = 20;
 const NOTICE_INTERVAL: Duration = Duration::from_secs(30);
 /// Number of different problems that follow one notice.
 const MAX_WARNINGS: usize = 3;
+const MAX_PUSHED_RESOURCES: usize = 20;
 const MAX_MESSAGE_CHARACTERS: usize = 500;
 /// Limit for the ID of a push, which a host chooses and which enters the index.
 const MAX_ID_CHARACTERS: usize = 100;
@@ -41,32 +41,6 @@ struct Notices {
     next: Duration,
     /// Hosts whose problem was shown.
     warned: BTreeSet<usize>,
-}
-
-/// Renews the latest head with a change that leaves its release alone, even during a rollout.
-pub(crate) fn amend_head(reader: &Reader, key: &PrivateKey, change: impl Fn(&mut Head)) -> Result<Head, SiteError> {
-    for _ in 0..MAX_CONFLICTS {
-        match reader.write_head(&reader.head()?, key, &change) {
-            Err(SiteError::Store(StoreError::Conflict(_))) => {}
-            written => {
-                let head = written?.head;
-                let stored = reader.store.stat(names::HEAD)?;
-                return refuse_late_clock(stored.map_or(0, |entry| entry.time)).map(|()| head);
-            }
-        }
-    }
-    Err(conflict())
-}
-
-/// Fails if a head from this machine has expired at `time`, which comes from the store or from hosts.
-pub(super) fn refuse_late_clock(time: u64) -> Result<(), SiteError> {
-    match time < crate::pull::now() + HEAD_LIFETIME {
-        true => Ok(()),
-        false => Err(SiteError::failed(
-            "hosts refuse each head from this machine as expired: its clock is at least 30 days behind",
-            "set the clock, and run the command again",
-        )),
-    }
 }
 
 /// Compares two releases, except for the offsets of their windows, which each write of the head renews.
@@ -89,7 +63,7 @@ pub(super) fn condense(mut report: Report) -> Report {
     match &mut report.progress {
         Progress::Failed(reason) | Progress::Reverted(reason) => cut(reason, MAX_MESSAGE_CHARACTERS),
         Progress::Pushed(push) => {
-            push.resources = Vec::new();
+            push.resources.truncate(MAX_PUSHED_RESOURCES);
             cut(&mut push.author, MAX_ID_CHARACTERS);
             cut(&mut push.id, MAX_ID_CHARACTERS);
         }
@@ -161,18 +135,17 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(super) fn write_release(
         &self,
         current: &mut CurrentHead,
-        number: u64,
         mut release: Release,
         calls_roll: bool,
-        moved_pauses: &[(Id, Id)],
+        amend: impl Fn(&mut Head),
     ) -> Result<Release, SiteError> {
         for _ in 0..MAX_CONFLICTS {
             let written = self.reader.write_head(current, &self.publish_key, |head| {
                 if calls_roll {
                     release.roll_call = head.version.step;
                 }
-                head.move_pauses(moved_pauses);
-                (head.version.release, head.release) = (number, Some(release.clone()));
+                head.release = Some(release.clone());
+                amend(head);
             });
             let latest = match written {
                 Err(SiteError::Store(StoreError::Conflict(_))) => self.reader.head()?,
@@ -199,14 +172,14 @@ impl<F: Frontend> Publisher<'_, F> {
             stored.release.index = store_index(self.reader, &mut stored.index, &stored.manifest.rows)?;
         }
         stored.root.checkpoint = rollout.checkpoint.clone();
-        stored.release.course.soaks = rollout.checkpoint.rules.soak.is_some();
+        stored.release.course.soaks = rollout.nodes.iter().any(|node| node.soaks);
         let release = Release {
             manifest: stored.root.store(self.reader)?,
             open: rollout.open,
             confirm_within: rollout.checkpoint.rules.confirm_within(),
             ..stored.release.clone()
         };
-        stored.release = self.write_release(&mut stored.current, self.summary.release, release, calls_roll, &[])?;
+        stored.release = self.write_release(&mut stored.current, release, calls_roll, |_| {})?;
         Ok(())
     }
 
@@ -281,13 +254,7 @@ impl<F: Frontend> Publisher<'_, F> {
             }
             Step::Refresh => self.poll(stored, rollout)?,
             Step::RollCall => {
-                stored.release = self.write_release(
-                    &mut stored.current,
-                    self.summary.release,
-                    stored.release.clone(),
-                    true,
-                    &[],
-                )?;
+                stored.release = self.write_release(&mut stored.current, stored.release.clone(), true, |_| {})?;
                 rollout.note_roll_call(stored.current.head.version);
             }
             Step::Open(wave) => {
@@ -362,9 +329,7 @@ impl<F: Frontend> Publisher<'_, F> {
             }
         }
         for (problem, hosts) in problems.into_iter().take(MAX_WARNINGS) {
-            self.frontend.notify(Event::Warning {
-                message: format!("{}: {problem}", abridge_names(&rollout.names(&hosts))),
-            });
+            self.warn(format!("{}: {problem}", abridge_names(&rollout.names(&hosts))));
             warned.extend(hosts);
         }
     }
@@ -400,20 +365,18 @@ impl<F: Frontend> Publisher<'_, F> {
         hosts: impl Iterator<Item = (&'r HostName, Option<&'r Report>)>,
         rules: &Rules,
     ) {
-        let (now, mut lists) = (crate::pull::now(), BTreeMap::<String, Vec<HostName>>::new());
-        for (host, report) in hosts {
-            if let Some(reason) = report
-                .filter(|report| !report.is_silent(now))
-                .and_then(Report::describe_failure)
-            {
-                lists.entry(reason).or_default().push(host.clone());
-            }
-        }
-        self.summary.unrepaired = lists
-            .values()
-            .map(Vec::len)
-            .sum::<usize>()
-            .saturating_sub(rules.tolerated_hosts());
+        let now = crate::pull::now();
+        let current = hosts.filter_map(|(host, report)| Some((host, report.filter(|it| !it.is_silent(now))?)));
+        let current: Vec<_> = current.collect();
+        self.summary.pushed = current.iter().filter(|(_, it)| push_id(Some(it)).is_some()).count();
+
+        let lists = group(
+            current
+                .iter()
+                .filter_map(|(host, it)| Some((it.describe_failure()?, *host))),
+        );
+        let count: usize = lists.values().map(Vec::len).sum();
+        self.summary.unrepaired = count.saturating_sub(rules.tolerated_hosts());
         for (reason, hosts) in lists {
             self.frontend.notify(Event::HostsFailed { hosts, reason });
         }

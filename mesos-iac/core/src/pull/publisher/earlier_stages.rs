@@ -5,7 +5,8 @@ use super::manifest::store_index;
 use super::recipients::Sighting;
 use super::release::{Past, result_of};
 use super::rollout::{is_healthy, longest_tick};
-use super::{Event, Frontend, Publisher, Refusal, abridge_names};
+use super::states::State;
+use super::{Event, Frontend, Publisher, Refusal, abridge_names, refuse};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Progress, Row};
 use crate::pull::now;
@@ -23,23 +24,22 @@ impl<F: Frontend> Publisher<'_, F> {
         sightings: &mut [Sighting],
         unapproved: &BTreeSet<HostName>,
     ) -> Result<(), F::Error> {
-        let (outline, max_failures) = (&past.last.outline, self.request.rules.max_failures.unwrap_or(0));
+        let (last, max_failures) = (&past.last, self.request.rules.max_failures.unwrap_or(0));
         let lost = find_lost_stage(past, sightings);
         if lost.len() > max_failures {
-            return Err(Refusal::new(
+            return refuse(
                 format!(
                     "cannot continue release {}: its stage has lost all its changed hosts: {}",
                     self.summary.release,
                     abridge_names(&lost)
                 ),
                 "run `publish --to` with a stage, or go back with `rollback`; `--max-failures N` tolerates such hosts",
-            )
-            .into());
+            );
         }
-        let is_outside = |name: &HostName| outline.outside.contains(name);
-        let is_added =
-            |name: &&HostName| self.request.selects(name) && (is_outside(name) || !unapproved.contains(*name));
-        let added: Vec<HostName> = outline.waiting().filter(is_added).cloned().collect();
+        let is_added = |(name, state): &(&HostName, State)| {
+            self.request.selects(name) && (*state != State::Unapproved || !unapproved.contains(*name))
+        };
+        let added: Vec<HostName> = last.waiting().filter(is_added).map(|(name, _)| name.clone()).collect();
         let Some(release) = past.release().filter(|_| !added.is_empty()) else {
             return Ok(());
         };
@@ -48,35 +48,32 @@ impl<F: Frontend> Publisher<'_, F> {
             self.summary.release,
             abridge_names(&added)
         );
-        if !release.is_complete && (!outline.continues || past.placed().any(|it| outline.has_reached(it.owner()))) {
-            let state = if release.halted.is_some() {
-                "halted"
-            } else {
-                "unfinished"
-            };
-            return Err(Refusal::new(
+        if !release.is_complete
+            && (!last.outline.continues || past.placed().any(|it| last.state(it.owner()).is_reached()))
+        {
+            let state = if past.is_halted() { "halted" } else { "unfinished" };
+            return refuse(
                 format!("{start}: its rollout is {state}"),
-                "finish it with `promote --continue`, or go back with `rollback`",
-            )
-            .into());
+                "finish it with `promote --continue`, after a halt with `--undo halt`; or go back with `rollback`",
+            );
         }
-        let skipped: Vec<HostName> = outline.waiting().filter(|name| !is_outside(name)).cloned().collect();
-        if skipped.len() > max_failures && added.iter().any(is_outside) {
-            return Err(Refusal::new(
+        let skipped = last.waiting().filter(|(_, state)| *state == State::Unapproved);
+        let skipped: Vec<HostName> = skipped.map(|(name, _)| name.clone()).collect();
+        if skipped.len() > max_failures && added.iter().any(|name| last.state(name) != State::Unapproved) {
+            return refuse(
                 format!("{start}: its earlier stage has not reached {}", abridge_names(&skipped)),
                 "get the approvals, and promote the release to that stage first; `--max-failures N` tolerates such hosts",
-            ).into());
+            );
         }
         let mut missing = BTreeSet::new();
         if !self.request.is_plan {
             let before = past.current.head.version;
             missing = self.call_earlier_stages(past, sightings)?;
             if past.current.head.version != before && self.reader.head()?.head.version != past.current.head.version {
-                return Err(Refusal::new(
+                return refuse(
                     format!("{start}: another command, such as `halt`, has written to the store during the roll call"),
                     "see `status --from store`, and run the command again",
-                )
-                .into());
+                );
             }
         }
         let mut details = list_stage_failures(past, sightings, &missing);
@@ -102,7 +99,7 @@ impl<F: Frontend> Publisher<'_, F> {
     ) -> Result<BTreeSet<usize>, SiteError> {
         let is_expected = |(target, report): &Sighting| {
             let report = report.as_ref().filter(|report| !report.is_silent(now()));
-            past.last.outline.has_reached(target.owner())
+            past.last.state(target.owner()).is_reached()
                 && result_of(&past.last, target, report) == Some(&Progress::Applied)
         };
         let mut missing: BTreeSet<usize> = (0..sightings.len())
@@ -119,7 +116,7 @@ impl<F: Frontend> Publisher<'_, F> {
             row.and_modify(|row| row.is_watched = true);
         }
         release.index = store_index(self.reader, index, &past.last.rows)?;
-        self.write_release(&mut past.current, self.summary.release, release, true, &[])?;
+        self.write_release(&mut past.current, release, true, |_| {})?;
 
         let every = longest_tick(missing.iter().filter_map(|host| sightings[*host].1.as_ref()));
         let rules = &self.request.rules;
@@ -147,16 +144,12 @@ impl<F: Frontend> Publisher<'_, F> {
 
 /// Returns the changed hosts of an unfinished stage if all have left or have a new key. Nothing would try the release.
 fn find_lost_stage(past: &Past, sightings: &[Sighting]) -> Vec<HostName> {
-    let outline = &past.last.outline;
-    if past.was_complete() || outline.waiting().next().is_none() {
+    let last = &past.last;
+    if past.was_complete() || last.waiting().next().is_none() {
         return Vec::new();
     }
     let present: BTreeSet<_> = sightings.iter().map(|(target, _)| target.key).collect_tree();
-    let changed = past
-        .last
-        .targets
-        .iter()
-        .filter(|it| it.is_changed && outline.has_reached(it.owner()));
+    let changed = (last.targets.iter()).filter(|it| it.is_changed && last.state(it.owner()).is_reached());
     let lost: Option<_> = changed
         .map(|it| (!present.contains(&it.key)).then(|| it.name.clone()))
         .collect();
@@ -166,18 +159,11 @@ fn find_lost_stage(past: &Past, sightings: &[Sighting]) -> Vec<HostName> {
 /// Describes each host of the earlier stages that speaks against the release.
 fn list_stage_failures(past: &Past, sightings: &[Sighting], missing: &BTreeSet<usize>) -> Vec<String> {
     let (last, number) = (&past.last, past.current.head.version.release);
-    let changed: BTreeSet<_> = last
-        .targets
-        .iter()
-        .filter(|it| it.is_changed)
-        .map(|it| it.key)
-        .collect_tree();
+    let changed = last.targets.iter().filter(|it| it.is_changed);
+    let changed: BTreeSet<_> = changed.map(|it| it.key).collect_tree();
     let (mut failures, mut untried, mut has_succeeded) = (Vec::new(), Vec::new(), false);
-    for (host, (target, report)) in sightings
-        .iter()
-        .enumerate()
-        .filter(|(_, (target, _))| last.outline.has_reached(target.owner()))
-    {
+    let is_reached = |(_, (target, _)): &(usize, &Sighting)| last.state(target.owner()).is_reached();
+    for (host, (target, report)) in sightings.iter().enumerate().filter(is_reached) {
         let is_placed = last.rows.get(&target.key.row_id()).is_some_and(Row::is_in_rollout);
         let is_changed = is_placed || changed.contains(&target.key);
         let result = result_of(last, target, report.as_ref());

@@ -202,9 +202,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 ..Report::default()
             });
             if let Some(error) = error {
-                self.frontend.notify(Event::Warning {
-                    message: format!("{} counts as unavailable: {error}", node.name),
-                });
+                self.warn(format!("{} counts as unavailable: {error}", node.name));
             }
         }
         Ok(())

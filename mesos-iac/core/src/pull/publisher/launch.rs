@@ -5,20 +5,21 @@ use super::decisions::{Decision, Undone};
 use super::drafts::Definition;
 use super::driver::Stored;
 use super::inquiries::Obstacles;
-use super::manifest::{Checkpoint, Manifest, Outline, ReleaseOrigin, Rules, store_index};
+use super::manifest::{Checkpoint, Manifest, Record, ReleaseOrigin, Rules, store_index};
 use super::recipients::Sighting;
 use super::records::describe_change;
 use super::release::{Past, push_id, result_of};
 use super::rollout::{Node, Rollout};
 use super::standing::Phase;
+use super::states::State;
 use super::waves::assign_places;
 use super::{Event, Frontend, Publisher, timed};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Course, Digest, Progress, Release, Report, Row};
+use crate::pull::format::{Course, Digest, Mark, Progress, Release, Report, Row};
 use crate::pull::store::StoreError;
 use crate::state::history::RunOrigin;
 use crate::words::HostName;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// The effect of a launch on a host or pool.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -92,12 +93,11 @@ impl Launch {
     }
 
     pub(super) fn part_of(&self, name: &HostName, phase: Phase) -> Part {
-        let outline = &self.manifest.outline;
-        let is_due = phase != Phase::Withheld && !outline.stranded.contains_key(name) && !self.revoked.contains(name);
-        match outline.held.contains(name) {
-            false => Part::Takes,
-            true if outline.continues && is_due => Part::Continues,
-            true => Part::Stays,
+        let is_due = self.manifest.outline.continues && phase != Phase::Withheld && !self.revoked.contains(name);
+        match self.manifest.state(name) {
+            State::Reached | State::Behind | State::Unaffected | State::Undefined => Part::Takes,
+            State::Unapproved | State::Staged | State::Ahead | State::Lagging if is_due => Part::Continues,
+            _ => Part::Stays,
         }
     }
 
@@ -140,12 +140,8 @@ impl Launch {
             }
         }
         outline.outside.extend(outline.undefined.iter().cloned());
-        outline.held = outline
-            .outside
-            .iter()
-            .chain(outline.stranded.keys())
-            .cloned()
-            .collect_tree();
+        let held = outline.outside.iter().chain(outline.stranded.keys());
+        outline.held = held.cloned().collect_tree();
         Ok(())
     }
 
@@ -167,20 +163,12 @@ impl Launch {
 
     /// Finds the hosts outside of the stage that lose a release which is due, or which waits only for approvals.
     fn find_lost_promotions(&mut self, past: &Past, sightings: &[Sighting]) {
-        let is_halted = past.release().is_some_and(|release| release.halted.is_some());
-        let (last, outline) = (&past.last, &self.manifest.outline);
-        let is_older = outline.lacks_commit_of(past.number());
-        for (name, staged) in last
-            .staged
-            .iter()
-            .filter(|(name, _)| !last.outline.outside.contains(*name))
-        {
-            let is_replaced = self
-                .manifest
-                .records
-                .get(name)
-                .is_some_and(|new| new.bundle.digest != staged.bundle.digest);
-            if is_replaced && !self.course.is_rollback && (is_older || outline.outside.contains(name)) {
+        let (last, manifest) = (&past.last, &self.manifest);
+        let is_older = manifest.outline.lacks_commit_of(past.number());
+        for (name, _) in last.waiting().filter(|(_, state)| *state == State::Unapproved) {
+            let bundles = manifest.records.get(name).zip(last.staged.get(name));
+            let is_replaced = bundles.is_some_and(|(new, staged)| new.bundle.digest != staged.bundle.digest);
+            if is_replaced && !self.course.is_rollback && (is_older || !manifest.state(name).is_selected()) {
                 let text = format!(
                     "{} waits for approvals, and would be dropped",
                     last.describe(past.number())
@@ -189,19 +177,14 @@ impl Launch {
             }
         }
 
-        for sighting @ (target, _) in sightings.iter().filter(|_| !is_halted) {
-            let (name, outside) = (target.owner(), &self.manifest.outline.outside);
-            if let Some(old) = past
-                .last
-                .records
-                .get(name)
-                .filter(|_| self.revoked.contains(name) && outside.contains(name))
-                && (matches!(old.standing.phase, Phase::Rolling | Phase::Suspended) || past.may_catch_up(sighting))
+        for sighting @ (target, _) in sightings.iter().filter(|_| !past.is_halted()) {
+            let name = target.owner();
+            if self.revoked.contains(name)
+                && !manifest.state(name).is_selected()
+                && let Some(Record { standing, .. }) = last.records.get(name)
+                && (matches!(standing.phase, Phase::Rolling | Phase::Suspended) || past.may_catch_up(sighting))
             {
-                let text = format!(
-                    "{} is due, and loses its approvals",
-                    past.last.describe(old.standing.release)
-                );
+                let text = format!("{} is due, and loses its approvals", last.describe(standing.release));
                 self.undone.add(Decision::Stage, text, Some(&target.name));
             }
         }
@@ -209,7 +192,6 @@ impl Launch {
 
     /// Gives each held host or pool its last record back, and stages the new one.
     fn hold(&mut self, past: &Past, only_continues: bool) {
-        let is_halted = past.release().is_some_and(|release| release.halted.is_some());
         let withholds_all = !only_continues && past.release().is_some_and(|it| it.halt_by_person(false).is_some());
         let (mut interrupts, mut has_suspended) = (false, false);
         let stopped = past.find_unresumable_owners();
@@ -225,21 +207,14 @@ impl Launch {
                 continue;
             };
 
-            let before = kept.standing.phase;
+            let (before, state) = (kept.standing.phase, self.manifest.state(&name));
             let phase = match (before, self.part_of(&name, before)) {
                 (Phase::Complete | Phase::Withheld, _) => before,
                 // The host waits for the approvals of its way back.
-                _ if self.returning.contains(&name) && !self.manifest.outline.outside.contains(&name) => {
-                    Phase::Withheld
-                }
+                _ if self.returning.contains(&name) && state == State::Unapproved => Phase::Withheld,
                 (_, Part::Continues) => Phase::Rolling,
-                (Phase::Rolling, _) if is_halted || self.narrows => Phase::Withheld,
-                _ if withholds_all
-                    || self.revoked.contains(&name)
-                    || self.manifest.outline.stranded.contains_key(&name) =>
-                {
-                    Phase::Withheld
-                }
+                (Phase::Rolling, _) if past.is_halted() || self.narrows => Phase::Withheld,
+                _ if withholds_all || self.revoked.contains(&name) || state == State::Stranded => Phase::Withheld,
                 _ => Phase::Suspended,
             };
             interrupts |= (before, phase) == (Phase::Rolling, Phase::Suspended);
@@ -252,6 +227,7 @@ impl Launch {
 
             kept.proven = new.proven.and_then(|_| kept.proven_bundle());
             kept.standing.phase = phase;
+            kept.standing.is_halted |= before != phase && phase == Phase::Withheld && past.is_halted();
             kept.standing.postponed = std::mem::take(&mut new.standing.postponed);
             kept.is_unfinished = matches!(phase, Phase::Withheld | Phase::Suspended);
             kept.windows.clone_from(&new.windows);
@@ -293,16 +269,11 @@ impl<F: Frontend> Publisher<'_, F> {
         let unapproved = self.find_unapproved(&mut launch, &past.last, step, &pushes)?;
         launch.find_lost_promotions(&past, &sightings);
 
-        if let Some(rules) = past
-            .last
-            .outline
-            .suspended_rules
-            .clone()
-            .filter(|_| launch.resumes_suspended(&past.last))
-        {
+        let suspended_rules = past.last.outline.suspended_rules.clone();
+        if let Some(rules) = suspended_rules.filter(|_| launch.resumes_suspended(&past.last)) {
             self.request.rules = self.continue_rules(rules)?;
         }
-        self.check_decisions(&past, &mut launch, &unknown_commits)?;
+        let decided = self.check_decisions(&past, &mut launch, &unknown_commits)?;
         if launch.is_promotion {
             self.check_promotion(&mut past, &mut sightings, &unapproved)?;
         }
@@ -311,14 +282,10 @@ impl<F: Frontend> Publisher<'_, F> {
         launch.hold(&past, self.request.only_continues());
         if self.request.only_continues() {
             // A host that waits only for approvals stays in its stage.
-            let Outline { outside, held, .. } = &past.last.outline;
-            launch
-                .manifest
-                .outline
-                .outside
-                .retain(|name| outside.contains(name) || !held.contains(name));
+            (launch.manifest.outline.outside).retain(|name| past.last.state(name) != State::Unapproved);
         }
         launch.note_replaced_secrets(&past.last);
+        self.show_replaced_pushes(&sightings, &pushes);
         let reports = self.make_rows(&mut launch, &past, sightings, pushes)?;
         self.show_interrupted(&past.last, &launch.manifest);
         self.show_lacking_commits(&past, &launch.manifest);
@@ -338,23 +305,16 @@ impl<F: Frontend> Publisher<'_, F> {
         } = past;
         drop(last);
         manifest.outline.removed = removed;
-        self.summary.held = manifest.outline.waiting().count();
-        self.summary.unapproved = unapproved.intersection(&manifest.outline.held).count();
+        self.summary.held = manifest.waiting().count();
+        self.summary.unapproved = unapproved.iter().filter(|name| manifest.state(name).is_held()).count();
         if self.summary.held == 0 {
             manifest.outline.outside.clear();
         }
-        course.stage = self
-            .request
-            .stage
-            .as_ref()
-            .map(|stage| stage.text.clone())
-            .filter(|text| !text.is_empty())
-            .or(course.stage.filter(|_| launch.needs_approvals_first));
-        (course.held, course.overrides, course.soaks) = (
-            self.summary.held,
-            self.request.overrides,
-            self.request.rules.soak.is_some(),
-        );
+        let stage = self.request.stage.as_ref().filter(|stage| !stage.text.is_empty());
+        let earlier_stage = course.stage.filter(|_| launch.needs_approvals_first);
+        course.stage = stage.map(|stage| stage.text.clone()).or(earlier_stage);
+        (course.held, course.overrides) = (self.summary.held, self.request.overrides);
+        course.soaks = self.request.rules.soaks_each_wave();
         // The hosts that catch up share the first place, which is open from the start.
         let open = u32::from(manifest.rows.values().any(|row| row.catches_up));
         let checkpoint = Checkpoint {
@@ -405,7 +365,10 @@ impl<F: Frontend> Publisher<'_, F> {
             Ok((root, index))
         })?;
         release.is_complete = self.summary.changed == 0;
-        let release = self.write_release(&mut current, number, release, true, &moved_pauses)?;
+        let release = self.write_release(&mut current, release, true, |head| {
+            head.move_pauses(&moved_pauses);
+            (head.version.release, head.decided) = (number, decided.clone());
+        })?;
         rollout.note_roll_call(current.head.version);
         (self.summary.release, self.summary.complete, self.summary.has_started) = (number, release.is_complete, true);
         self.show_start(&manifest, Event::ReleaseStored { release: number });
@@ -452,6 +415,10 @@ pub(super) fn build_rollout(
     assigns_places: bool,
 ) -> Rollout {
     let topology = manifest.outline.topology_in_force().cloned().unwrap_or_default();
+    let is_default = checkpoint.rules.soak.is_none() && !release.course.is_rollback;
+    let services = (manifest.tables.names.iter()).filter(|(_, name)| is_default && name.starts_with("service["));
+    let services: HashSet<Mark> = services.map(|(id, _)| *id).collect();
+
     let mut nodes = Vec::with_capacity(manifest.targets.len());
     for (target, report) in manifest.targets.iter().zip(reports) {
         let membership = topology.memberships.get(target.owner()).cloned();
@@ -466,10 +433,13 @@ pub(super) fn build_rollout(
         node.is_held = node.catches_up
             || match manifest.outline.continues {
                 true => row.is_some_and(|row| row.place == Row::HELD),
-                false => manifest.outline.held.contains(target.owner()),
+                false => manifest.state(target.owner()).is_held(),
             };
         node.call = row.filter(|row| row.repeats).map(|_| release.origin.id.clone());
         node.may_lack_roles = release.course.is_rollback || manifest.outline.continues;
+        let record = manifest.records.get(target.owner()).filter(|_| !services.is_empty());
+        node.soaks_as_canary =
+            record.is_some_and(|it| it.fingerprint.parts.iter().any(|(id, _)| services.contains(id)));
         (node.class, node.is_suspect, node.report) = (target.class, target.is_suspect, report);
         nodes.push(node);
     }

@@ -3,7 +3,7 @@
 
 use super::manifest::{Manifest, ReleaseOrigin, Root, read_origins};
 use super::standing::Phase;
-use super::{Event, Frontend, Publisher};
+use super::{Frontend, Publisher};
 use crate::pull::format::{Course, EarlierRelease, ObjectKind, Release, names};
 use crate::pull::store::{Store as _, StoreError, if_intact};
 use crate::state::history::RunOrigin;
@@ -46,9 +46,11 @@ impl Manifest {
             record.standing.changed = number;
         }
 
+        let reached = self.records.keys().filter(|name| self.state(name).is_reached());
+        let reached: Vec<_> = reached.cloned().collect();
         for (name, record) in &mut self.records {
             let old = before.and_then(|before| before.predecessor(name, record));
-            if self.outline.has_reached(name) {
+            if reached.binary_search(name).is_ok() {
                 record.follow(old, number, target.is_some(), &[]);
             } else {
                 let same = old.filter(|old| old.bundle.digest == record.bundle.digest);
@@ -121,7 +123,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 let message = format!(
                     "an earlier mesos-iac has written release {current}, and may have ended a halt or a rollout, or undone a commit; see `history --from store`, and upgrade all checkouts"
                 );
-                self.frontend.notify(Event::Warning { message });
+                self.warn(message);
                 break;
             }
         }

@@ -33,7 +33,7 @@ pub(crate) struct Rules {
     pub(crate) confirm: Option<HumanDuration>,
     pub(crate) roll_call: Option<HumanDuration>,
     pub(crate) wave_timeout: Option<HumanDuration>,
-    /// Time for which each wave must stay healthy.
+    /// Time for which each wave must stay healthy. Without it, only canaries soak.
     #[serde(default)]
     pub(crate) soak: Option<HumanDuration>,
     /// True if a command must pass after each wave. The command itself is not stored, or the store could choose it.
@@ -55,8 +55,12 @@ impl Rules {
         }
     }
 
-    pub(super) const fn watches_waves(&self) -> bool {
-        self.soak.is_some() || self.has_gate
+    pub(super) fn soaks_each_wave(&self) -> bool {
+        self.soak.is_some_and(|time| !time.0.is_zero())
+    }
+
+    pub(super) fn watches_waves(&self) -> bool {
+        self.soaks_each_wave() || self.has_gate
     }
 
     /// Returns the number of hosts that may be unhealthy although the rollout has not changed them.
@@ -186,19 +190,9 @@ impl Outline {
         self.continued_topology.as_ref().or(self.topology.as_ref())
     }
 
-    /// Returns the held hosts and pools that a promotion can reach.
-    pub(super) fn waiting(&self) -> impl Iterator<Item = &HostName> {
-        self.held.iter().filter(|name| !self.stranded.contains_key(*name))
-    }
-
     /// Returns whether Git has said that the commit of the release lacks that of an earlier one.
     pub(super) fn lacks_commit_of(&self, number: u64) -> bool {
         self.contains_commit_of.get(&number) == Some(&false)
-    }
-
-    /// Returns whether a stage has brought the release to a host or pool.
-    pub(super) fn has_reached(&self, name: &HostName) -> bool {
-        !self.outside.contains(name) && !self.held.contains(name)
     }
 }
 
@@ -353,8 +347,8 @@ pub(super) struct Manifest {
     pub(super) origins: Origins,
     pub(super) targets: Vec<Target>,
     pub(super) rows: BTreeMap<Id, Row>,
-    /// Rows that have halted the rollout. Their last reports may still look healthy.
-    pub(super) failed: BTreeSet<Id>,
+    /// A copy of [`Root::behind`].
+    pub(super) behind: BTreeSet<Id>,
 }
 
 /// A manifest, and the objects that name its parts.
@@ -440,7 +434,7 @@ impl Manifest {
             origins: open_or_default(reader, keys, root.origins)?,
             targets: targets.into_iter().flatten().collect(),
             rows: reader.rows(&index)?.into_iter().map(|row| (row.id, row)).collect_tree(),
-            failed: BTreeSet::new(),
+            behind: root.behind.clone(),
         };
         match manifest
             .outline
@@ -462,13 +456,6 @@ impl Manifest {
     /// Returns the record of a host or pool, unless `next` has another key.
     pub(super) fn predecessor(&self, name: &HostName, next: &Record) -> Option<&Record> {
         self.records.get(name).filter(|old| old.id == next.id)
-    }
-
-    /// Returns whether a promotion would take a commit away from a host or pool, as from staging after a hotfix.
-    pub(super) fn is_ahead(&self, name: &HostName, record: &Record) -> bool {
-        self.outline.lacks_commit_of(record.standing.release)
-            && self.staged.contains_key(name)
-            && self.outline.outside.contains(name)
     }
 
     /// Returns a text such as `release 4 (commit 3f2a…, by anna)`.

@@ -3,6 +3,7 @@
 //! `drafts` digests the definition, `release` and `records` compare it with the `manifest` of the last release, and
 //! `bundles` seals what has changed. `stages` and `rollback` take stored bundles instead. `launch` turns the bundles of
 //! either into a rollout: it updates the `standing` of each host, checks `decisions`, and makes the `rows`.
+//! All of them match on the one value that `states` derives for a host.
 //! `rollout` and `waves` decide without I/O, and `driver` connects them to the store.
 
 mod bundles;
@@ -27,6 +28,7 @@ mod rollout;
 mod rows;
 mod stages;
 mod standing;
+mod states;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -36,7 +38,6 @@ mod windows;
 pub(crate) use {
     bundles::store_agent,
     decisions::Decision,
-    driver::amend_head,
     inquiries::PlannedHost,
     manifest::{EnrolledPool, Origins, Rules, read_origins, read_owners, read_pools, read_resource_names},
 };
@@ -52,7 +53,7 @@ use crate::mirror::directory::DirectoryError;
 use crate::model::run::exchange::ValueId;
 use crate::model::{Catalog, Problems};
 use crate::state::history::{Commit, RunOrigin};
-use crate::words::{HostName, HumanDuration, SecretSource, SecretText, fold_names};
+use crate::words::{HostName, HumanDuration, SecretSource, SecretText, abridge_names};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -115,6 +116,10 @@ impl Refusal {
     }
 }
 
+fn refuse<T, E: From<Refusal>>(message: impl Into<String>, hint: impl Into<String>) -> Result<T, E> {
+    Err(Refusal::new(message, hint).into())
+}
+
 /// The hosts and pools that a command selects.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Stage {
@@ -133,8 +138,6 @@ pub(crate) struct Request {
     pub(crate) rules: Rules,
     pub(crate) is_plan: bool,
     pub(crate) replaces_pushes: bool,
-    /// True if `promote` refuses a halted rollout.
-    pub(crate) keeps_halt: bool,
     /// True if the publisher ends once it has opened a wave.
     pub(crate) opens_one_wave: bool,
     pub(crate) undoes: Vec<Decision>,
@@ -266,6 +269,8 @@ pub(crate) struct Summary {
     pub(crate) unapproved: usize,
     /// Number of hosts and pools that `rollback` cannot take back.
     pub(crate) stranded: usize,
+    /// Number of hosts that a push keeps from their bundles.
+    pub(crate) pushed: usize,
     /// Number of hosts that prune only with a due reboot.
     pub(crate) unpruned: usize,
     /// The releases that the rollout brings, unless that is only the newest one.
@@ -317,17 +322,9 @@ fn timed<T>(seconds: &mut f64, work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// Folds as many names as fit into a few lines, and counts the others.
-pub(crate) fn abridge_names(names: &[HostName]) -> String {
-    // Folding takes quadratic time for names without a pattern, so start with a few.
-    let (mut shown, mut text) = (0, String::new());
-    while shown < names.len() {
-        let count = names.len().min(2 * shown + 1);
-        let longer = fold_names(&names[..count]);
-        if longer.len() > 300 {
-            return format!("{text} and {} more", names.len() - shown);
-        }
-        (shown, text) = (count, longer);
-    }
-    text
+/// Collects the hosts of each key.
+fn group<'h, K: Ord>(pairs: impl IntoIterator<Item = (K, &'h HostName)>) -> BTreeMap<K, Vec<HostName>> {
+    let mut lists = BTreeMap::<K, Vec<HostName>>::new();
+    (pairs.into_iter()).for_each(|(key, name)| lists.entry(key).or_default().push(name.clone()));
+    lists
 }

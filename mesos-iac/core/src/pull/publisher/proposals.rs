@@ -3,7 +3,7 @@
 use super::launch::Launch;
 use super::manifest::{Manifest, Record, store_index};
 use super::pruning::list_digest;
-use super::{Frontend, Publisher, Refusal, abridge_names};
+use super::{Frontend, Publisher, abridge_names, refuse};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{
     ApprovalRules, ApproverCopy, Bytes, Digest, Grant, Id, Index, ObjectKind, Proposal, StoredText,
@@ -78,8 +78,8 @@ impl<F: Frontend> Publisher<'_, F> {
         };
         let (mut approved, offered) = (read(&course.approved)?, read(&pending)?);
         // New approvals end the earlier ones, which the hosts outside of the stage may still need.
-        let Manifest { records, outline, .. } = &launch.manifest;
-        let mut selected = records.iter().filter(|(name, _)| !outline.held.contains(*name));
+        let takes = |name: &HostName| launch.manifest.state(name).is_reached();
+        let mut selected = launch.manifest.records.iter().filter(|(name, _)| takes(name));
         if selected.any(|(name, it)| allows(&offered, it, pushes.get(name)) && !allows(&approved, it, pushes.get(name)))
         {
             course.approved.clone_from(&pending);
@@ -102,7 +102,7 @@ impl<F: Frontend> Publisher<'_, F> {
                 .review
                 .filter(|(_, sealed_for)| coverage.can_read(*sealed_for))
             else {
-                unreadable.extend((!outline.held.contains(name)).then(|| name.clone()));
+                unreadable.extend(takes(name).then(|| name.clone()));
                 continue;
             };
             let earlier = approved.get(&record.id);
@@ -125,10 +125,9 @@ impl<F: Frontend> Publisher<'_, F> {
                 "the approvers cannot read the bundles of {}",
                 abridge_names(&unreadable)
             );
-            return Err(Refusal::new(message, "the rules of approvals have changed since; run `publish`").into());
+            return refuse(message, "the rules of approvals have changed since; run `publish`");
         }
-        let waits = |name: &&HostName| !launch.manifest.outline.held.contains(*name);
-        let waiting: BTreeSet<HostName> = unapproved.iter().filter(waits).cloned().collect_tree();
+        let waiting: BTreeSet<HostName> = unapproved.iter().filter(|name| takes(name)).cloned().collect_tree();
         if !waiting.is_empty() && launch.needs_approvals_first {
             let needed = keys.approvals.as_ref().map_or(0, |rules| rules.needed);
             let found = pending
@@ -146,7 +145,7 @@ impl<F: Frontend> Publisher<'_, F> {
             } else {
                 "run `publish`, and then ask an approver to run `approve`"
             };
-            return Err(Refusal::new(message, hint).into());
+            return refuse(message, hint);
         }
         if !unapproved.is_empty() && !self.request.is_plan {
             let mut index = Index {

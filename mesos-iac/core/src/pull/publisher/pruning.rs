@@ -3,10 +3,10 @@
 use super::launch::Launch;
 use super::manifest::{Manifest, Record, Target};
 use super::recipients::Sighting;
-use super::release::{Past, result_of};
+use super::release::{Past, has_finished};
 use super::{Frontend, Publisher};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Digest, FormatError, Mark, ObjectKind, Progress, Report, mark, mask_name};
+use crate::pull::format::{Digest, FormatError, Mark, ObjectKind, Report, mark, mask_name};
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -60,25 +60,21 @@ impl<F: Frontend> Publisher<'_, F> {
         sightings: &[Sighting],
         unknown_commits: &BTreeMap<u64, String>,
     ) {
-        let (
-            Manifest {
-                records,
-                tables,
-                outline,
-                ..
-            },
-            last,
-        ) = (&mut launch.manifest, &past.last);
+        let Manifest {
+            records,
+            tables,
+            outline,
+            ..
+        } = &mut launch.manifest;
+        let last = &past.last;
         let mut leftovers = BTreeMap::<&HostName, Leftovers>::new();
         for (target, report) in sightings {
             let (found, report) = (leftovers.entry(target.owner()).or_default(), report.as_ref());
-            let is_behind = result_of(last, target, report) != Some(&Progress::Applied);
+            let is_behind = !has_finished(last, target, report);
             let old = last.records.get(target.owner());
             found.is_behind |= is_behind;
-            found.is_changed |= report
-                .filter(|it| it.progress == Progress::Applied)
-                .and_then(|it| it.bundle)
-                != records.get(target.owner()).map(|it| it.bundle.digest);
+            found.is_changed |=
+                report.and_then(Report::finished_bundle) != records.get(target.owner()).map(|it| it.bundle.digest);
             found.has_unpruned |= is_behind || old.is_some_and(|old| must_prune(old, target, report));
             for (orphan, name) in reported_orphans(target, report) {
                 found.reported.insert(orphan);

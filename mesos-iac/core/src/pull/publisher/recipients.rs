@@ -1,12 +1,13 @@
 //! Finds the hosts and members that a release concerns, and compares them with what the store remembers.
 
-use super::driver::{condense, refuse_late_clock, valid_report};
+use super::driver::{condense, valid_report};
 use super::manifest::{Manifest, Record, Target};
 use super::release::Past;
-use super::{Event, Frontend, Publisher, Refusal, abridge_names, timed};
+use super::states::State;
+use super::{Event, Frontend, Publisher, Refusal, abridge_names, refuse, timed};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Id, PublicKey, Report, Version, Window, name_id};
-use crate::pull::reader::scope::member_name;
+use crate::pull::reader::{refuse_late_clock, scope::member_name};
 use crate::pull::site::SiteError;
 use crate::words::HostName;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -117,7 +118,7 @@ impl<F: Frontend> Publisher<'_, F> {
             .filter(|recipient| removed.contains(&recipient.key.row_id()));
         let refused: Vec<HostName> = refused.map(|recipient| recipient.name.clone()).collect();
         if !refused.is_empty() {
-            return Err(Refusal::new(
+            return refuse(
                 format!(
                     "cannot publish: this checkout has removed keys of {}",
                     abridge_names(&refused)
@@ -126,7 +127,7 @@ impl<F: Frontend> Publisher<'_, F> {
                     "get the current {} from Git; `enroll HOST` admits a host again, with a new key",
                     self.reader.site.directory.display()
                 ),
-            ));
+            );
         }
         let names: HashSet<&HostName> = recipients.iter().map(|recipient| &recipient.name).collect();
         let lost = past
@@ -136,13 +137,11 @@ impl<F: Frontend> Publisher<'_, F> {
             .filter(|(name, old)| !names.contains(name) && !removed.contains(&old.id));
         let lost: Vec<HostName> = lost.map(|(name, _)| name.clone()).collect();
         if !lost.is_empty() {
-            self.frontend.notify(Event::Warning {
-                message: format!(
-                    "the last release has hosts that this checkout lacks, and that now get no release: {}; \
+            self.warn(format!(
+                "the last release has hosts that this checkout lacks, and that now get no release: {}; \
                      update the checkout, or run `enroll HOST --remove`",
-                    abridge_names(&lost)
-                ),
-            });
+                abridge_names(&lost)
+            ));
         }
         Ok(())
     }
@@ -192,7 +191,7 @@ impl<F: Frontend> Publisher<'_, F> {
         let enrolled = keys.chain(pools.iter().map(|(name, pool)| (name, pool.key)));
         let reenrolled = enrolled.filter(|(name, key)| {
             let is_known = past.last.records.contains_key(*name)
-                || past.last.outline.stranded.contains_key(*name)
+                || past.last.state(name) == State::Stranded
                 || replaced.contains(&name_id(&past.current.head.cluster, name));
             is_known && !names.contains(name) && !removed.contains(&key.row_id())
         });
@@ -226,15 +225,14 @@ impl<F: Frontend> Publisher<'_, F> {
             let known: Vec<_> = known.map(|target| target.key).collect();
             let found = timed(seconds, || reader.members(keys, pool, limit as usize, &known, condense))?;
             if found.is_overfull {
-                self.frontend.notify(Event::Warning { message: format!("the pool {pool} has more than {limit} members, and the others get no change; raise `at_most`, or run `store rotate {pool}`") });
+                let advice = format!("raise `at_most`, or run `store rotate {pool}`");
+                let message =
+                    format!("the pool {pool} has more than {limit} members, and the others get no change; {advice}");
+                self.frontend.notify(Event::Warning { message });
             }
-            if !found.invalid.is_empty() {
-                self.frontend.notify(Event::Warning {
-                    message: format!(
-                        "members of {pool} with an invalid report get no change: {}",
-                        found.invalid.len()
-                    ),
-                });
+            if let count @ 1.. = found.invalid.len() {
+                let message = format!("members of {pool} with an invalid report get no change: {count}");
+                self.frontend.notify(Event::Warning { message });
             }
             for (key, report) in found.present {
                 let name = member_name(pool, report.machine_name.as_ref(), key);

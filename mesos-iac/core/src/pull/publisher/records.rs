@@ -6,7 +6,7 @@ use super::manifest::{Fingerprint, Manifest, Record, StoredBundle, Tables};
 use super::recipients::Sighting;
 use super::release::{Past, result_of};
 use super::standing::{Phase, Reports};
-use super::{Event, Frontend, Publisher, abridge_names};
+use super::{Frontend, Publisher, abridge_names};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, Mark, Progress, mark};
 use crate::words::HostName;
@@ -74,9 +74,9 @@ impl<F: Frontend> Publisher<'_, F> {
         let damaged = self.find_damaged_bundles(last, sightings)?;
         if !damaged.is_empty() {
             let hosts = abridge_names(&damaged.iter().cloned().collect::<Vec<_>>());
-            self.frontend.notify(Event::Warning {
-                message: format!("objects in the store are missing or damaged, so these get a new bundle: {hosts}"),
-            });
+            self.warn(format!(
+                "objects in the store are missing or damaged, so these get a new bundle: {hosts}"
+            ));
         }
         let unusable: BTreeSet<&HostName> = reverted
             .map(|(target, _)| target.owner())

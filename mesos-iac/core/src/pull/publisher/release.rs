@@ -1,20 +1,21 @@
 //! Compares the definition with the last release and the reports, and makes the next release if one is needed.
 
 use super::drafts::Definition;
-use super::driver::{Stored, amend_head};
+use super::driver::Stored;
 use super::inquiries::Obstacles;
 use super::launch::{Launch, build_rollout};
 use super::manifest::{Manifest, Root, Rules, Target};
 use super::pruning::{must_prune, reported_orphans};
 use super::recipients::{Recipient, Sighting};
 use super::standing::Phase;
+use super::states::State;
 use super::survey::Survey;
-use super::{Event, Frontend, Publisher, Refusal, timed};
+use super::{Event, Frontend, Publisher, Refusal, refuse, timed};
 use crate::collect::CollectTree as _;
 use crate::model::Cluster;
 use crate::pull::format::{HEAD_LIFETIME, Index, Progress, Release, Report, Row, Schedule, Window};
 use crate::pull::now;
-use crate::pull::reader::CurrentHead;
+use crate::pull::reader::{CurrentHead, amend_head};
 use crate::pull::site::Removal;
 use crate::pull::store::if_intact;
 use crate::words::{HostName, visible};
@@ -49,17 +50,12 @@ impl Past {
     /// Returns the hosts and pools of an unfinished rollout that has halted, or that needs its soak or gate.
     pub(super) fn find_unresumable_owners(&self) -> BTreeSet<&HostName> {
         let is_watched = self.parts.iter().any(|(root, _)| root.checkpoint.rules.watches_waves());
-        let is_stopped = self
-            .release()
-            .is_some_and(|it| !it.is_complete && (it.halted.is_some() || is_watched));
+        let is_stopped = !self.was_complete() && (self.is_halted() || is_watched);
         self.placed().filter(|_| is_stopped).map(Target::owner).collect_tree()
     }
 
-    /// Returns whether a host lacked its bundle when the release became complete.
-    fn was_behind(&self, target: &Target) -> bool {
-        let id = target.key.row_id();
-        self.parts.iter().any(|(root, _)| root.behind.contains(&id))
-            || self.last.rows.get(&id).is_some_and(|row| row.catches_up)
+    pub(super) fn is_halted(&self) -> bool {
+        self.release().is_some_and(|release| release.halted.is_some())
     }
 
     pub(super) fn has_waiting_release(&self) -> bool {
@@ -123,7 +119,7 @@ impl<F: Frontend> Publisher<'_, F> {
         // A staged release keeps its number when it goes on to further hosts.
         let is_staged = is_same
             && !past.last.outline.held.is_empty()
-            && past.release().is_some_and(|it| it.halted.is_none())
+            && !past.is_halted()
             && self.find_unselected(&past).is_empty();
         let outside = self.select_outside(&recipients, is_staged.then_some(&past.last));
         let obstacles = self.check_controlled_roles(&definition, &past.last, &outside)?;
@@ -160,10 +156,7 @@ impl<F: Frontend> Publisher<'_, F> {
         };
         let loaded = current.head.release.as_ref().map(load).transpose()?;
         if matches!(loaded, Some(None)) {
-            self.frontend.notify(Event::Warning {
-                message: "the last release is damaged or sealed to a replaced read key, so all hosts get a new bundle"
-                    .to_owned(),
-            });
+            self.warn("the last release is damaged or sealed to a replaced read key, so all hosts get a new bundle");
         }
         let (last, parts) = loaded.flatten().unzip();
         let mut last = last.unwrap_or_default();
@@ -175,9 +168,6 @@ impl<F: Frontend> Publisher<'_, F> {
                 None
             };
             last.settle(number, release, root, before.as_ref());
-            if release.halted.is_some() && !release.is_complete {
-                last.failed.clone_from(&root.behind);
-            }
         }
         let removed = reader.merge_removals(last.outline.removed.clone(), !self.request.is_plan)?;
         Ok(Past {
@@ -209,9 +199,9 @@ impl<F: Frontend> Publisher<'_, F> {
         };
         let message = visible(&format!("{} has frozen all hosts: {}", freeze.author, freeze.reason));
         if !self.request.is_plan && !self.request.overrides {
-            return Err(Refusal::new(message, "run `unfreeze`, or add `--override`"));
+            return refuse(message, "run `unfreeze`, or add `--override`");
         }
-        self.frontend.notify(Event::Warning { message });
+        self.warn(message);
         Ok(())
     }
 
@@ -225,13 +215,12 @@ impl<F: Frontend> Publisher<'_, F> {
             release.is_complete
                 && !self.request.replaces_pushes
                 && target.pool.is_none()
-                && last.outline.has_reached(target.owner())
-                && !past.was_behind(target)
+                && last.state(target.owner()) == State::Reached
         };
         let continues = self.request.only_continues() && release.is_complete;
         let is_selected = |name: &HostName| match last.records.get(name).map(|record| record.standing.phase) {
-            Some(phase) if continues => phase != Phase::Withheld && !last.outline.stranded.contains_key(name),
-            _ => self.request.selects(name) && !last.outline.held.contains(name),
+            Some(phase) if continues => phase != Phase::Withheld && last.state(name) != State::Stranded,
+            _ => self.request.selects(name) && !last.state(name).is_held(),
         };
         let mut selected = sightings.iter().filter(|(target, _)| is_selected(target.owner()));
         let resumes_others = continues && last.outline.suspended_rules.is_some();
@@ -240,10 +229,9 @@ impl<F: Frontend> Publisher<'_, F> {
         let adds_orphan = |(target, report): &Sighting| {
             let record = last
                 .wanted(target.owner())
-                .filter(|_| !last.outline.stranded.contains_key(target.owner()));
+                .filter(|_| last.state(target.owner()) != State::Stranded);
             // A host reports an orphan only once it has the bundle without it.
-            let is_behind = last.staged.contains_key(target.owner())
-                || result_of(last, target, report.as_ref()) != Some(&Progress::Applied);
+            let is_behind = last.staged.contains_key(target.owner()) || !has_finished(last, target, report.as_ref());
             record.is_some_and(|it| {
                 is_behind && !it.dropped.is_subset(&it.prunes)
                     || reported_orphans(target, report.as_ref()).any(|(id, _)| !it.prunes.contains(&id))
@@ -255,14 +243,14 @@ impl<F: Frontend> Publisher<'_, F> {
             record.standing.phase == Phase::Withheld
                 && !self.request.only_continues()
                 && is_selected(name)
-                && !last.outline.undefined.contains(name)
+                && last.state(name) != State::Undefined
         });
 
         !adds_override
             && !adds_withheld
             && !adds_orphans
             && !resumes_others
-            && !last.outline.waiting().any(|name| self.request.selects(name))
+            && !last.waiting().any(|(name, _)| self.request.selects(name))
             && self.find_unselected(past).is_empty()
             && !selected.any(|sighting| {
                 self.needs_another_run(sighting, last, release)
@@ -316,7 +304,7 @@ impl<F: Frontend> Publisher<'_, F> {
         past: Past,
         sightings: Vec<Sighting>,
     ) -> Result<(), F::Error> {
-        self.summary.held = past.last.outline.waiting().count();
+        self.summary.held = past.last.waiting().count();
         if past.was_complete() {
             return self.keep_release(&past, &sightings);
         }
@@ -366,13 +354,13 @@ impl<F: Frontend> Publisher<'_, F> {
     /// Returns the options of the request, and for the others those with which the rollout has started.
     pub(super) fn continue_rules(&self, stored: Rules) -> Result<Rules, Refusal> {
         if stored.has_gate && !self.request.rules.has_gate && !self.request.is_plan {
-            return Err(Refusal::new(
+            return refuse(
                 format!(
                     "missing `--gate`, with which the rollout of release {} has started",
                     self.summary.release
                 ),
                 "give the command again; `--gate true` continues without a check",
-            ));
+            );
         }
         Ok(self.request.rules.clone().or(stored))
     }
@@ -394,13 +382,14 @@ impl<F: Frontend> Publisher<'_, F> {
     }
 
     fn keep_release(&mut self, past: &Past, sightings: &[Sighting]) -> Result<(), F::Error> {
-        let (last, is_behind) = (&past.last, |target: &Target| {
-            target.pool.is_some() || self.request.replaces_pushes || past.was_behind(target)
-        });
+        let last = &past.last;
         let behind = sightings.iter().filter(|(target, report)| {
-            is_behind(target)
-                && !last.outline.held.contains(target.owner())
-                && result_of(last, target, report.as_ref()) != Some(&Progress::Applied)
+            let may_lack = match last.state(target.owner()) {
+                State::Behind => true,
+                State::Unaffected if last.rows.get(&target.key.row_id()).is_some_and(|row| row.catches_up) => true,
+                state => !state.is_held() && (target.pool.is_some() || self.request.replaces_pushes),
+            };
+            may_lack && result_of(last, target, report.as_ref()) != Some(&Progress::Applied)
         });
         let hosts: Vec<HostName> = behind.map(|(target, _)| target.name.clone()).collect();
         let judged: Vec<_> = sightings
@@ -445,6 +434,15 @@ pub(super) fn result_of<'r>(manifest: &Manifest, target: &Target, report: Option
     report
         .filter(|report| report.bundle == Some(bundle))
         .map(|report| &report.progress)
+}
+
+/// Returns whether a host has applied its bundle, even if a push has changed the host since.
+pub(super) fn has_finished(manifest: &Manifest, target: &Target, report: Option<&Report>) -> bool {
+    let bundles = manifest
+        .records
+        .get(target.owner())
+        .zip(report.and_then(Report::finished_bundle));
+    bundles.is_some_and(|(record, finished)| record.bundle.digest == finished)
 }
 
 pub(super) fn push_id(report: Option<&Report>) -> Option<&String> {

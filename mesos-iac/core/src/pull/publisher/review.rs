@@ -4,16 +4,18 @@ use super::drafts::Definition;
 use super::inquiries::Obstacles;
 use super::manifest::{Manifest, Outline, Target};
 use super::pruning::must_prune;
+use super::recipients::Sighting;
 use super::release::Past;
 use super::rollout::{Opening, Rollout};
 use super::standing::Phase;
+use super::states::State;
 use super::waves::forecast;
 use super::windows::note_pauses_and_windows;
-use super::{Event, Frontend, Publisher};
+use super::{Event, Frontend, Publisher, group};
 use crate::collect::CollectTree as _;
-use crate::pull::format::{Course, Head, Mark, Release, Report, Schedule};
+use crate::pull::format::{Course, Head, Mark, Progress, Release, Report, Schedule};
 use crate::pull::now;
-use crate::words::HostName;
+use crate::words::{HostName, join_list};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_FORECAST_WAVES: usize = 50;
@@ -38,7 +40,7 @@ fn changed_owners<'m>(
             .filter(|record| record.standing.phase == Phase::Rolling);
         record.is_some_and(|record| record.proven.is_none_or(|proven| proven.digest != record.bundle.digest))
     }));
-    owners.extend(unapproved.intersection(&manifest.outline.held));
+    owners.extend(unapproved.iter().filter(|name| manifest.state(name).is_held()));
     let mut seen = BTreeSet::new();
     owners.retain(|name| seen.insert(*name));
     owners
@@ -117,22 +119,15 @@ impl<F: Frontend> Publisher<'_, F> {
 
     /// Names the old and the new release of the changed hosts. A plain step to the next release needs that only in a plan.
     fn show_releases(&mut self, manifest: &Manifest, rollout: &Rollout) {
-        let mut steps = BTreeMap::<(u64, u64), Vec<HostName>>::new();
-        for (target, node) in manifest
-            .targets
-            .iter()
-            .zip(&rollout.nodes)
-            .filter(|(_, node)| node.place > 0)
-        {
-            let row = manifest.rows.get(&target.key.row_id());
-            let step = row.and_then(|row| {
-                row.release_of(node.report.as_ref()?.bundle?)
-                    .zip(row.release_of(row.bundle))
-            });
-            if let Some(step) = step.filter(|(old, new)| old != new) {
-                steps.entry(step).or_default().push(target.name.clone());
-            }
-        }
+        let placed = (manifest.targets.iter().zip(&rollout.nodes)).filter(|(_, node)| node.place > 0);
+        let steps = group(placed.filter_map(|(target, node)| {
+            let row = manifest.rows.get(&target.key.row_id())?;
+            let (old, new) = (
+                row.release_of(node.report.as_ref()?.bundle?)?,
+                row.release_of(row.bundle)?,
+            );
+            (old != new).then_some(((old, new), &target.name))
+        }));
         if !self.request.is_plan && !manifest.outline.continues && steps.keys().all(|(old, new)| old + 1 == *new) {
             return;
         }
@@ -145,8 +140,7 @@ impl<F: Frontend> Publisher<'_, F> {
 
     /// Names the hosts and pools outside of the stage that have an unfinished release.
     pub(super) fn show_interrupted(&mut self, last: &Manifest, manifest: &Manifest) {
-        let mut lists = BTreeMap::<(u64, &str), Vec<HostName>>::new();
-        for (name, record) in &manifest.records {
+        self.note_each(manifest.records.iter().filter_map(|(name, record)| {
             let old = last.predecessor(name, record);
             let was_due = old.is_some_and(|old| old.standing.phase != Phase::Withheld);
             let staged = manifest.staged.get(name).filter(|staged| !staged.prunes.is_empty());
@@ -157,43 +151,47 @@ impl<F: Frontend> Publisher<'_, F> {
                 Phase::Suspended => "stays due; `promote --continue` continues it after this stage",
                 Phase::Withheld if was_due => "is unfinished, and goes no further",
                 Phase::Complete if postpones_pruning => "is unfinished; its pruning waits for `promote`",
-                _ => continue,
+                _ => return None,
             };
-            lists
-                .entry((record.standing.release, text))
-                .or_default()
-                .push(name.clone());
-        }
-        for ((number, text), hosts) in lists {
-            self.note(hosts, &format!("release {number} {text}"));
-        }
+            Some((format!("release {} {text}", record.standing.release), name))
+        }));
+    }
+
+    /// Names the pushed changes that the release undoes.
+    pub(super) fn show_replaced_pushes(&mut self, sightings: &[Sighting], pushes: &BTreeMap<HostName, String>) {
+        self.note_each(sightings.iter().filter_map(|(target, report)| {
+            let Progress::Pushed(push) = &report.as_ref()?.progress else {
+                return None;
+            };
+            let text = format!(
+                "the release undoes the push of {}: {}",
+                push.author,
+                join_list(&push.resources)
+            );
+            (pushes.get(&target.name) == Some(&push.id)).then_some((text, &target.name))
+        }));
     }
 
     /// Names the waiting release that a hotfix replaces, and the hosts with a commit that the release lacks.
     pub(super) fn show_lacking_commits(&mut self, past: &Past, manifest: &Manifest) {
         if past.has_waiting_release() && manifest.outline.lacks_commit_of(past.number()) {
-            let waiting = past
-                .last
-                .staged
-                .iter()
-                .filter(|(name, _)| !past.last.is_ahead(name, &past.last.records[*name]));
+            let waiting = (past.last.staged.keys()).filter(|name| past.last.state(name) != State::Ahead);
             let message = format!("release {} no longer waits for `promote`", past.number());
-            self.note(waiting.map(|(name, _)| name.clone()).collect(), &message);
+            self.note(waiting.cloned().collect(), &message);
         }
 
-        let mut lists = BTreeMap::<u64, Vec<HostName>>::new();
-        for (name, record) in &manifest.records {
-            if manifest.is_ahead(name, record) {
-                lists.entry(record.standing.release).or_default().push(name.clone());
-            }
-        }
-        for (number, hosts) in lists {
-            let kept = manifest.describe(number);
-            self.note(
-                hosts,
-                &format!("{kept} stays; before `promote`, publish a commit that contains it"),
-            );
-        }
+        self.note_each(
+            manifest
+                .waiting()
+                .filter(|(_, state)| *state == State::Ahead)
+                .map(|(name, _)| {
+                    let kept = manifest.describe(manifest.records[name].standing.release);
+                    (
+                        format!("{kept} stays; before `promote`, publish a commit that contains it"),
+                        name,
+                    )
+                }),
+        );
     }
 
     /// Announces a rollout with `event`, after the earlier releases that it brings.
@@ -217,19 +215,17 @@ impl<F: Frontend> Publisher<'_, F> {
         unapproved: &BTreeSet<HostName>,
         effects: &BTreeMap<HostName, Vec<String>>,
     ) {
-        let mut lists = BTreeMap::<&String, Vec<HostName>>::new();
-        let changed = changed_owners(manifest, rollout, unapproved);
         let later = manifest.staged.keys().filter(|name| !unapproved.contains(*name));
-        for name in changed.into_iter().chain(later) {
-            for effect in effects.get(name).into_iter().flatten() {
-                lists.entry(effect).or_default().push(name.clone());
-            }
-        }
-        for (reason, hosts) in lists {
-            self.frontend.notify(Event::NotUndone {
-                hosts,
-                reason: reason.clone(),
-            });
+        let hosts = changed_owners(manifest, rollout, unapproved).into_iter().chain(later);
+        let pairs = hosts.flat_map(|name| {
+            effects
+                .get(name)
+                .into_iter()
+                .flatten()
+                .map(move |it| (it.clone(), name))
+        });
+        for (reason, hosts) in group(pairs) {
+            self.frontend.notify(Event::NotUndone { hosts, reason });
         }
     }
 
@@ -243,36 +239,34 @@ impl<F: Frontend> Publisher<'_, F> {
                 .map(|it| format!("`{}` for {}", it.text, kind(it.is_for_reboots)))
                 .collect()
         };
-        let mut lists = BTreeMap::<Vec<String>, Vec<HostName>>::new();
-        for (name, record) in &manifest.records {
-            let (old, new) = (past.last.records.get(name), describe(course, &record.windows));
-            if old.is_some_and(|old| describe(&earlier.course, &old.windows) != new) {
-                lists.entry(new).or_default().push(name.clone());
-            }
-        }
-        for (windows, hosts) in lists {
-            match windows.is_empty() {
-                true => self.note(
-                    hosts,
-                    "all windows end, so changes and reboots can take place at any time",
-                ),
-                false => self.note(hosts, &format!("the windows are now {}", windows.join(", "))),
-            }
-        }
+        self.note_each(manifest.records.iter().filter_map(|(name, record)| {
+            let (old, new) = (past.last.records.get(name)?, describe(course, &record.windows));
+            let text = || match new.is_empty() {
+                true => "all windows end, so changes and reboots can take place at any time".to_owned(),
+                false => format!("the windows are now {}", new.join(", ")),
+            };
+            (describe(&earlier.course, &old.windows) != new).then(|| (text(), name))
+        }));
     }
 
     /// Names the selected hosts and pools that cannot go back.
     pub(super) fn show_stranded(&mut self, outline: &Outline) {
-        let mut lists = BTreeMap::<&String, Vec<HostName>>::new();
-        for (name, reason) in outline.stranded.iter().filter(|(name, _)| self.request.selects(name)) {
-            lists.entry(reason).or_default().push(name.clone());
-        }
-        for (reason, hosts) in lists {
+        let selected = outline.stranded.iter().filter(|(name, _)| self.request.selects(name));
+        for (reason, hosts) in group(selected.map(|(name, reason)| (reason.clone(), name))) {
             self.summary.stranded += hosts.len();
-            self.frontend.notify(Event::NotUndone {
-                hosts,
-                reason: reason.clone(),
-            });
+            self.frontend.notify(Event::NotUndone { hosts, reason });
+        }
+    }
+
+    pub(super) fn warn(&mut self, message: impl Into<String>) {
+        let message = message.into();
+        self.frontend.notify(Event::Warning { message });
+    }
+
+    /// Gives each text one note, with all its hosts.
+    fn note_each<'h>(&mut self, texts: impl Iterator<Item = (String, &'h HostName)>) {
+        for (message, hosts) in group(texts) {
+            self.frontend.notify(Event::Note { hosts, message });
         }
     }
 
@@ -339,20 +333,15 @@ impl<F: Frontend> Publisher<'_, F> {
             obstacles.check()?;
             return Ok(Some(rollout));
         }
-        let mut closed = BTreeMap::<String, Vec<HostName>>::new();
-        for host in rollout.select(|node| node.place > rollout.open && node.opening != Opening::Open) {
-            let reason = manifest.describe_window(&manifest.targets[host], release);
-            closed.entry(reason).or_default().push(rollout.nodes[host].name.clone());
-        }
-        for (reason, hosts) in closed {
-            self.note(hosts, &reason);
-        }
+        let closed = rollout.select(|node| node.place > rollout.open && node.opening != Opening::Open);
+        let closed = closed.into_iter().map(|host| &manifest.targets[host]);
+        self.note_each(closed.map(|target| (manifest.describe_window(target, release), &target.name)));
         let (waves, remark) = forecast(rollout, MAX_FORECAST_WAVES);
         for (hosts, wave) in waves.into_iter().zip(1..) {
             self.frontend.notify(Event::WavePlanned { wave, hosts });
         }
         if let Some(message) = remark {
-            self.frontend.notify(Event::Warning { message });
+            self.warn(message);
         }
         obstacles.check()?;
         Ok(None)

@@ -6,8 +6,9 @@ use super::manifest::{Manifest, Outline, Record, Tables, open_or_default};
 use super::recipients::Recipient;
 use super::records::compare;
 use super::release::Past;
-use super::standing::Phase;
-use super::{Event, Frontend, Publisher, Refusal};
+use super::standing::{Phase, TakenBack};
+use super::states::State;
+use super::{Event, Frontend, Publisher, Refusal, group, refuse};
 use crate::collect::CollectTree as _;
 use crate::model::{Cluster, short_role_name};
 use crate::pull::format::{Digest, EarlierRelease, Mark, names};
@@ -29,10 +30,22 @@ fn lost(number: u64) -> Refusal {
     )
 }
 
+impl Manifest {
+    /// Extends the rollback of a stage to the hosts that have waited for one of the `undone` releases.
+    fn take_back_staged(&mut self, withdrawn: &[HostName], undone: &BTreeSet<u64>, rollback: u64) {
+        for name in withdrawn {
+            let staged = self.staged.get(name).filter(|it| undone.contains(&it.standing.changed));
+            if let Some((staged, record)) = staged.zip(self.records.get_mut(name)) {
+                (record.standing.taken_back).insert(0, TakenBack::new(rollback, staged, &record.fingerprint));
+            }
+        }
+    }
+}
+
 impl<F: Frontend> Publisher<'_, F> {
     /// Gives the hosts what they had after the release with this number, or else undoes their latest release.
     pub(crate) fn roll_back(&mut self, cluster: &Cluster, number: Option<u64>) -> Result<(), F::Error> {
-        let past = self.read_past()?;
+        let mut past = self.read_past()?;
         let recipients = self.stored_recipients(&past)?;
         let mut manifest = Manifest {
             tables: past.last.tables.clone(),
@@ -72,7 +85,7 @@ impl<F: Frontend> Publisher<'_, F> {
 
         let is_unfinished = |name| {
             past.last.records[name].standing.phase != Phase::Complete
-                || is_same && (!past.was_complete() || past.last.outline.held.contains(name))
+                || is_same && (!past.was_complete() || past.last.state(name).is_held())
         };
         let has_work = |name: &&HostName| has_other_bundle(name) || self.request.replaces_pushes;
         let selected: Vec<&HostName> = returning
@@ -93,7 +106,7 @@ impl<F: Frontend> Publisher<'_, F> {
             .max();
         let numbers = self.show_goals(&manifest, &selected, number.or(kept.filter(|_| selected.is_empty())));
         self.note(
-            withdrawn,
+            withdrawn.clone(),
             &format!("release {} no longer waits for `promote`", past.number()),
         );
 
@@ -120,12 +133,16 @@ impl<F: Frontend> Publisher<'_, F> {
         let effects = |name: &HostName| {
             Self::list_lasting_effects(&past.last.records[name], &manifest.records[name], &manifest.tables)
         };
+        let undone: BTreeSet<u64> = (changed.iter())
+            .map(|it| past.last.records[*it].standing.changed)
+            .collect_tree();
         let not_undone = changed
             .into_iter()
             .map(|name| (name.clone(), effects(name)))
             .collect_tree();
 
         let mut launch = self.prepare_launch(&past, manifest, &numbers, is_same);
+        past.last.take_back_staged(&withdrawn, &undone, launch.number);
         launch.not_undone = not_undone;
         launch.returning = returning;
         self.launch(definition.as_ref(), past, launch, sightings)
@@ -172,7 +189,7 @@ impl<F: Frontend> Publisher<'_, F> {
             let goal = match past.last.staged.get(name) {
                 Some(staged) if continues => Some(staged.clone()),
                 _ if standing.undone().is_some() && (is_concerned || continues) => Some(record.clone()),
-                _ if continues && !past.last.outline.stranded.contains_key(name) || !is_concerned => return None,
+                _ if continues && past.last.state(name) != State::Stranded || !is_concerned => return None,
                 _ => standing.previous().map(|previous| previous.restore(record)),
             };
             Some((name, goal))
@@ -216,7 +233,7 @@ impl<F: Frontend> Publisher<'_, F> {
                     let message = format!(
                         "cannot go back to release {number}: the store has no complete release with this number and the current publish key"
                     );
-                    return Err(Refusal::new(message, "`history --from store` shows the numbers").into());
+                    return refuse(message, "`history --from store` shows the numbers");
                 }
             };
             goals.insert(name, goal);
@@ -326,12 +343,8 @@ impl<F: Frontend> Publisher<'_, F> {
 
     /// Names the release to which each host goes back, and returns these numbers in their order.
     fn show_goals(&mut self, manifest: &Manifest, selected: &[&HostName], number: Option<u64>) -> Vec<u64> {
-        let mut lists = BTreeMap::<u64, Vec<HostName>>::new();
-        for &name in selected {
-            let own = Some(manifest.records[name].standing.release).filter(|own| *own > 0);
-            lists.entry(own.or(number).unwrap_or(0)).or_default().push(name.clone());
-        }
-
+        let goal = |name| Some(manifest.records[name].standing.release).filter(|own| *own > 0);
+        let lists = group(selected.iter().map(|&name| (goal(name).or(number).unwrap_or(0), name)));
         let numbers = lists
             .keys()
             .copied()
@@ -355,11 +368,10 @@ impl<F: Frontend> Publisher<'_, F> {
         let mut outline: Outline =
             if_intact(open_or_default(self.reader, &self.read_keys, digest))?.unwrap_or_default();
         let Some(current) = &past.last.outline.topology else {
-            return Err(Refusal::new(
+            return refuse(
                 "cannot go back: an earlier mesos-iac has written the release",
                 CHECKOUT_HINT,
-            )
-            .into());
+            );
         };
 
         outline.topology.take_if(|topology| !topology.is_valid());

@@ -20,6 +20,10 @@ const RUN_TIME: Duration = Duration::from_secs(30 * 60);
 /// Time between two runs of the gate while a wave soaks.
 const GATE_INTERVAL: Duration = Duration::from_secs(30);
 
+/// A canary soaks for one tick and this margin, up to the maximum.
+const SOAK_MARGIN: Duration = Duration::from_secs(10);
+const MAX_DEFAULT_SOAK: Duration = Duration::from_secs(60);
+
 /// The state of the windows of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Opening {
@@ -55,6 +59,9 @@ pub(super) struct Node {
     pub(super) call: Option<String>,
     /// True if the bundle may be older than the groups of the rollout.
     pub(super) may_lack_roles: bool,
+    /// True if the host has services, and no option decides about soaks.
+    pub(super) soaks_as_canary: bool,
+    pub(super) soaks: bool,
     was_done: bool,
     /// The failure that the host has shown after it was done.
     relapse: Option<String>,
@@ -87,6 +94,8 @@ impl Node {
             catches_up: false,
             call: None,
             may_lack_roles: false,
+            soaks_as_canary: false,
+            soaks: false,
             was_done: false,
             relapse: None,
             is_counted: false,
@@ -122,6 +131,11 @@ impl Node {
 
     pub(super) fn problem(&self) -> Option<&String> {
         self.report.as_ref()?.problem.as_ref()
+    }
+
+    /// Returns why a report ends a soak.
+    fn find_relapse(&self) -> Option<String> {
+        self.report.as_ref().filter(|_| self.soaks)?.describe_relapse()
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -219,9 +233,7 @@ impl Rollout {
             .copied()
             .collect_tree();
         for node in &mut nodes {
-            // A host that has lost power while it soaks reports nothing, so it must answer each roll call too.
-            node.is_counted = node.membership.groups.iter().any(|group| limited.contains(group))
-                || checkpoint.rules.soak.is_some() && node.place > 0;
+            node.is_counted = node.membership.groups.iter().any(|group| limited.contains(group));
         }
         let watched = nodes.iter().filter(|node| node.is_watched());
         let every = longest_tick(watched.filter_map(|node| node.report.as_ref()));
@@ -231,7 +243,7 @@ impl Rollout {
             .max()
             .unwrap_or_default();
         let phase = if open > 0 { Phase::Takeover } else { Phase::RollCall };
-        Self {
+        let mut rollout = Self {
             nodes,
             groups,
             checkpoint,
@@ -244,7 +256,30 @@ impl Rollout {
             phase,
             phase_start: Duration::ZERO,
             gated: None,
+        };
+        rollout.find_soaking_hosts();
+        rollout
+    }
+
+    /// Marks all changed hosts for `--soak`, and otherwise the canaries of the latest wave.
+    fn find_soaking_hosts(&mut self) {
+        let earlier =
+            (self.nodes.iter()).filter(|it| it.place <= self.checkpoint.closed && self.status(it) == Status::Done);
+        let tried: BTreeSet<Mark> = earlier.map(|node| node.class).collect_tree();
+        let is_new_wave = self.checkpoint.soaked < self.open;
+        let is_canary = |node: &Node| {
+            is_new_wave && node.soaks_as_canary && self.is_in_latest_wave(node) && !tried.contains(&node.class)
+        };
+
+        for host in self.select(|node| node.place > 0 && self.checkpoint.rules.soaks_each_wave() || is_canary(node)) {
+            // A host that has lost power while it soaks reports nothing, so it must answer each roll call too.
+            (self.nodes[host].soaks, self.nodes[host].is_counted) = (true, true);
         }
+    }
+
+    fn soak_time(&self) -> Option<HumanDuration> {
+        let default = HumanDuration((self.every + SOAK_MARGIN).min(MAX_DEFAULT_SOAK));
+        (self.latest_wave().any(|node| node.soaks)).then(|| self.checkpoint.rules.soak.unwrap_or(default))
     }
 
     /// Notes the head that asks for a roll call.
@@ -310,7 +345,7 @@ impl Rollout {
                 .all(|group| report.roles.contains_key(&self.groups[*group].role)),
         };
         let is_well = report
-            .is_some_and(|report| is_healthy(report) && has_roles(report) && self.find_relapse(report).is_none())
+            .is_some_and(|report| is_healthy(report) && has_roles(report) && node.find_relapse().is_none())
             && (!node.is_counted || self.answers(node));
         match report.map(|report| &report.progress) {
             _ if node.place == 0 && !node.has_left => Status::Unchanged,
@@ -332,11 +367,6 @@ impl Rollout {
         }
     }
 
-    /// Returns why a report ends a soak.
-    fn find_relapse(&self, report: &Report) -> Option<String> {
-        self.checkpoint.rules.soak.and_then(|_| report.describe_relapse())
-    }
-
     /// Returns why a host counts against `--max-failures`.
     pub(super) fn failure(&self, node: &Node) -> Option<String> {
         if let Some(relapse) = &node.relapse {
@@ -353,11 +383,8 @@ impl Rollout {
                 format!("no result within {}", HumanDuration(self.wave_timeout()))
             }
             (Status::Unhealthy, _) if has_waited(self.roll_call_timeout()) => {
-                match node
-                    .report
-                    .as_ref()
-                    .and_then(|report| report.describe_failure().or_else(|| self.find_relapse(report)))
-                {
+                let failure = node.report.as_ref().and_then(Report::describe_failure);
+                match failure.or_else(|| node.find_relapse()) {
                     _ if !self.answers(node) => "silent after the change".to_owned(),
                     Some(failure) => format!("unhealthy after the change: {failure}"),
                     None => "unhealthy after the change".to_owned(),
@@ -399,10 +426,7 @@ impl Rollout {
     }
 
     pub(super) fn step(&mut self) -> Step {
-        let judge = |node: &Node| {
-            let report = node.report.as_ref().filter(|_| node.was_done);
-            (self.status(node), report.and_then(|report| self.find_relapse(report)))
-        };
+        let judge = |node: &Node| (self.status(node), node.find_relapse().filter(|_| node.was_done));
         let statuses: Vec<_> = self.nodes.iter().map(judge).collect();
         for (node, (status, relapse)) in self.nodes.iter_mut().zip(statuses) {
             node.relapse = node.relapse.take().or(relapse);
@@ -414,13 +438,8 @@ impl Rollout {
             node.timer = matches!(status, Status::Working | Status::Unhealthy).then_some((status, since));
         }
         let failed = self.select(|node| self.failure(node).is_some());
-        let Some(tolerance) = self
-            .checkpoint
-            .rules
-            .max_failures
-            .unwrap_or(0)
-            .checked_sub(failed.len())
-        else {
+        let max_failures = self.checkpoint.rules.max_failures.unwrap_or(0);
+        let Some(tolerance) = max_failures.checked_sub(failed.len()) else {
             return Step::Halt(format!("the release failed on {}", abridge_names(&self.names(&failed))));
         };
         let busy = self.select(|node| node.timer.is_some() && self.failure(node).is_none());
@@ -446,7 +465,7 @@ impl Rollout {
                 }
                 Phase::Wave if self.checkpoint.soaked < self.open => {
                     self.enter(Phase::Soak);
-                    if let Some(time) = self.checkpoint.rules.soak {
+                    if let Some(time) = self.soak_time() {
                         return Step::Soak(time);
                     }
                 }
@@ -479,7 +498,7 @@ impl Rollout {
     /// Returns the next step of a soak, or `None` at its end.
     fn soak(&mut self, elapsed: Duration) -> Option<Step> {
         let rules = &self.checkpoint.rules;
-        let is_over = rules.soak.is_none_or(|time| elapsed >= time.0);
+        let is_over = self.soak_time().is_none_or(|time| elapsed >= time.0);
         let is_due = is_over || self.clock >= self.gated.unwrap_or(self.phase_start) + GATE_INTERVAL;
         if rules.has_gate && is_due && self.gated != Some(self.clock) {
             self.gated = Some(self.clock);
@@ -503,7 +522,7 @@ impl Rollout {
         {
             return Step::Wait("the pause between two batches", Vec::new());
         }
-        if unfinished.is_empty() && self.checkpoint.rules.soak.is_none() {
+        if unfinished.is_empty() && self.soak_time().is_none() {
             self.enter(Phase::Choice);
             return Step::Refresh;
         }
@@ -516,9 +535,16 @@ impl Rollout {
     }
 
     fn choose(&mut self, tolerance: usize, elapsed: Duration) -> Step {
+        // The canaries have passed their last roll call.
+        self.nodes
+            .iter_mut()
+            .for_each(|node| node.soaks &= !node.soaks_as_canary);
+
         // These hosts have the release from a rollout that has ended before their soak or their gate did.
-        let unproven = self.select(|node| node.place > self.open && self.status(node) == Status::Done);
-        if self.checkpoint.rules.watches_waves() && !unproven.is_empty() {
+        let needs_proof =
+            |node: &Node| self.checkpoint.rules.watches_waves() || node.soaks_as_canary && node.is_suspect;
+        let unproven = self.select(|it| it.place > self.open && self.status(it) == Status::Done && needs_proof(it));
+        if !unproven.is_empty() {
             self.open_places(&unproven, &[]);
             self.enter(Phase::Wave);
             return Step::Open(unproven);
@@ -586,5 +612,6 @@ impl Rollout {
             }
         }
         (self.checkpoint.closed, self.open) = (self.open, end);
+        self.find_soaking_hosts();
     }
 }

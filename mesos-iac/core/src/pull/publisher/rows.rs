@@ -7,6 +7,7 @@ use super::recipients::Sighting;
 use super::release::{Past, result_of};
 use super::rollout::is_healthy;
 use super::standing::Phase;
+use super::states::State;
 use super::{Frontend, Publisher};
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Digest, Progress, Report, Row, mark};
@@ -43,31 +44,24 @@ impl Past {
             None => report.is_some_and(|report| report.pause.is_some()) && !was_suspect,
         };
         let was_started = was_suspect || self.open_row(target).is_some_and(Row::is_in_rollout);
-        self.is_unfinished(target) && was_started && !is_settled || self.last.failed.contains(&target.key.row_id())
+        // The last report of a host that has halted the rollout may still look healthy.
+        let has_failed = self.is_halted() && !self.was_complete() && self.last.behind.contains(&target.key.row_id());
+        self.is_unfinished(target) && was_started && !is_settled || has_failed
     }
 
     fn is_unfinished(&self, target: &Target) -> bool {
-        !self.was_complete()
-            || self
-                .last
-                .records
-                .get(target.owner())
-                .is_some_and(|record| record.is_unfinished)
+        let record = self.last.records.get(target.owner());
+        !self.was_complete() || record.is_some_and(|record| record.is_unfinished)
     }
 
     /// Returns whether a host has yet to end its soak or to pass its gate.
     fn is_unproven(&self, target: &Target) -> bool {
-        if self
-            .last
-            .records
-            .get(target.owner())
-            .is_some_and(|record| record.standing.phase == Phase::Suspended)
-        {
-            return self
-                .last
-                .rows
-                .get(&target.key.row_id())
-                .is_some_and(|row| row.place > 0);
+        let (record, row) = (
+            self.last.records.get(target.owner()),
+            self.last.rows.get(&target.key.row_id()),
+        );
+        if record.is_some_and(|record| record.standing.phase == Phase::Suspended) {
+            return row.is_some_and(|row| row.place > 0);
         }
         let checkpoint = self.parts.as_ref().map(|(root, _)| &root.checkpoint);
         let watched = checkpoint.filter(|it| it.rules.watches_waves() && !self.was_complete());
@@ -83,7 +77,7 @@ impl Manifest {
         Row {
             is_staged: self.staged.contains_key(name),
             windows: record.windows.clone(),
-            releases: Some(Box::new(record.standing.to_row(self.is_ahead(name, record)))),
+            releases: Some(Box::new(record.standing.to_row(self, name))),
             ..Row::new(record.id, record.bundle.digest)
         }
     }
@@ -117,12 +111,8 @@ impl<F: Frontend> Publisher<'_, F> {
         sightings: Vec<Sighting>,
         mut pushes: BTreeMap<HostName, String>,
     ) -> Result<Vec<Option<Report>>, F::Error> {
-        let known: BTreeMap<_, _> = past
-            .last
-            .targets
-            .iter()
-            .map(|target| (target.key, target))
-            .collect_tree();
+        let known = past.last.targets.iter().map(|target| (target.key, target));
+        let known: BTreeMap<_, _> = known.collect_tree();
         let (mut reports, mut lacking) = (Vec::with_capacity(sightings.len()), BTreeSet::new());
         for mut sighting in sightings {
             let Some(record) = launch.manifest.records.get(sighting.0.owner()) else {
@@ -195,7 +185,7 @@ impl<F: Frontend> Publisher<'_, F> {
             prunes: list_digest(&record.prunes)?,
             repeats,
             reboots: target.reboots && report.is_some_and(Report::knows_own_release),
-            is_stranded: manifest.outline.stranded.contains_key(name),
+            is_stranded: manifest.state(name) == State::Stranded,
             ..manifest.start_row(name, record)
         };
         // An earlier agent would apply the `--override` of this stage to its own windows.

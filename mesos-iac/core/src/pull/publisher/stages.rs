@@ -7,7 +7,7 @@ use super::manifest::Manifest;
 use super::recipients::Recipient;
 use super::release::Past;
 use super::standing::Phase;
-use super::{Event, Frontend, Publisher, Refusal, abridge_names};
+use super::{Frontend, Publisher, abridge_names, refuse};
 use crate::collect::CollectTree as _;
 use crate::model::Cluster;
 use crate::pull::format::Release;
@@ -20,11 +20,10 @@ impl<F: Frontend> Publisher<'_, F> {
         let past = self.read_past()?;
         let number = self.summary.release;
         let Some(release) = past.release().filter(|_| past.last.outline.topology.is_some()) else {
-            return Err(Refusal::new(
+            return refuse(
                 "cannot promote: the store has no intact release that this mesos-iac has written",
                 "run `publish`",
-            )
-            .into());
+            );
         };
         if let Some(expected) = self.request.expected_release.filter(|expected| *expected != number) {
             let message = format!(
@@ -38,27 +37,20 @@ impl<F: Frontend> Publisher<'_, F> {
                 .and_then(|origin| origin.commit.as_ref());
             let commit = commit.map_or_else(|| "the commit of the expected one".to_owned(), ToString::to_string);
             let hint = format!("try that release, or stage {commit} again with `publish --to HOSTS --undo commit`");
-            return Err(Refusal::new(visible(&message), visible(&hint)).into());
-        }
-        if let Some(reason) = release.halted.as_ref().filter(|_| self.request.keeps_halt) {
-            let message = visible(&format!(
-                "cannot continue release {number}: its rollout is halted: {reason}"
-            ));
-            return Err(Refusal::new(message, "see `status --from store`; `promote --continue` ends the halt").into());
+            return refuse(visible(&message), visible(&hint));
         }
         let outline = &past.last.outline;
-        let added: Vec<HostName> = outline
-            .waiting()
-            .filter(|name| self.request.selects(name))
-            .cloned()
-            .collect();
+        let added = past.last.waiting().filter(|(name, _)| self.request.selects(name));
+        let added: Vec<HostName> = added.map(|(name, _)| name.clone()).collect();
         let unselected = self.find_unselected(&past);
         if added.is_empty() && !unselected.is_empty() {
-            return Err(Refusal::new(
-                format!("cannot narrow the rollout of release {number}: it includes {}", abridge_names(&unselected)),
+            return refuse(
+                format!(
+                    "cannot narrow the rollout of release {number}: it includes {}",
+                    abridge_names(&unselected)
+                ),
                 "finish it with `promote --continue`, go back with `rollback`, or run `publish --to` with this selection",
-            )
-            .into());
+            );
         }
         let pushed: Vec<HostName> = added
             .iter()
@@ -66,21 +58,20 @@ impl<F: Frontend> Publisher<'_, F> {
             .cloned()
             .collect();
         if !pushed.is_empty() {
-            return Err(Refusal::new(
+            return refuse(
                 format!(
                     "cannot promote release {number}: it changes roles that need `apply` on {}",
                     abridge_names(&pushed)
                 ),
                 "check out the commit of the release, and run `publish --to` with the same selection",
-            )
-            .into());
+            );
         }
         let recipients = self.stored_recipients(&past)?;
         let reenrolled = self.find_reenrolled(&past, &recipients)?;
         if !reenrolled.is_empty() {
             let hosts = abridge_names(&reenrolled);
             let message = format!("the release has no bundle for the new keys of {hosts}; run `publish` for them");
-            self.frontend.notify(Event::Warning { message });
+            self.warn(message);
         }
         let sightings = self.find_targets(&recipients, &past)?;
         self.show_stranded(outline);
@@ -89,7 +80,7 @@ impl<F: Frontend> Publisher<'_, F> {
             let names = recipients.iter().map(|recipient| &recipient.name);
             stage
                 .names
-                .extend(names.filter(|name| outline.has_reached(name)).cloned());
+                .extend(names.filter(|name| past.last.state(name).is_reached()).cloned());
         }
         let definition = self.read_definition_for_peers(cluster, &past.last)?;
         if recipients.len() == past.last.records.len() && self.can_resume(&past, &sightings) {
@@ -131,12 +122,7 @@ impl<F: Frontend> Publisher<'_, F> {
 
     /// Returns the limits of the newest interrupted release, or else of the newest one that a held host has.
     fn read_due_topology(&self, past: &Past) -> Result<Option<Topology>, F::Error> {
-        let held = past
-            .last
-            .outline
-            .held
-            .iter()
-            .filter_map(|name| Some(&past.last.records.get(name)?.standing));
+        let held = (past.last.outline.held.iter()).filter_map(|name| Some(&past.last.records.get(name)?.standing));
         let due = held
             .filter(|it| it.phase != Phase::Withheld)
             .max_by_key(|it| (it.phase != Phase::Complete, it.release));
@@ -147,7 +133,7 @@ impl<F: Frontend> Publisher<'_, F> {
     pub(super) fn select_outside(&self, recipients: &[Recipient], staged: Option<&Manifest>) -> BTreeSet<HostName> {
         let names = recipients.iter().map(|recipient| &recipient.name);
         let is_outside =
-            |name: &&HostName| !self.request.selects(name) && staged.is_none_or(|it| !it.outline.has_reached(name));
+            |name: &&HostName| !self.request.selects(name) && staged.is_none_or(|it| !it.state(name).is_reached());
         names.filter(is_outside).cloned().collect_tree()
     }
 

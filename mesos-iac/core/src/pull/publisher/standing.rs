@@ -1,15 +1,18 @@
 //! The releases of one host or pool: the one that is due, the one before, and those that it may still run.
 
-use super::manifest::{Fingerprint, Record, StoredBundle};
+use super::manifest::{Fingerprint, Manifest, Record, StoredBundle};
 use super::records::compare;
+use super::states::State;
 use crate::collect::CollectTree as _;
 use crate::pull::format::{Mark, Progress, Report, RowReleases, mark};
+use crate::words::HostName;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashMap};
 
 /// Limit on the earlier bundles of a host whose report does not name the one that it runs.
 const MAX_EARLIER: usize = 8;
 const MAX_TAKEN_BACK: usize = 4;
+const MAX_RESTORED: usize = 32;
 
 /// The progress of the bundle of a record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +40,9 @@ pub(super) struct Standing {
     /// The rollbacks that no release has answered yet. The newest comes first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) taken_back: Vec<TakenBack>,
+    /// True if a halt has made the phase `Withheld`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_halted: bool,
 }
 
 /// The change that a rollback has undone on a host.
@@ -50,7 +56,7 @@ pub(super) struct TakenBack {
 }
 
 impl TakenBack {
-    fn new(rollback: u64, bad: &Record, restored: &Fingerprint) -> Self {
+    pub(super) fn new(rollback: u64, bad: &Record, restored: &Fingerprint) -> Self {
         let changed = compare(Some(&bad.fingerprint), restored).into_keys();
         Self {
             rollback,
@@ -140,16 +146,14 @@ impl EarlierBundle {
 
     /// Returns whether a host may have parts of the bundle. After a failure, the report names only the latest one.
     pub(super) fn may_run(&self, reports: &Reports<'_>) -> bool {
-        let is_certain = |report: &Report| matches!(report.progress, Progress::Applied | Progress::Waiting);
+        let is_certain = |report: &Report| report.finished_bundle().is_some() || report.progress == Progress::Waiting;
         let is_unknown = reports.iter().any(|report| !report.is_some_and(is_certain));
         self.is_reported(reports) || is_unknown && !self.is_left
     }
 
     fn is_reported(&self, reports: &Reports<'_>) -> bool {
-        reports
-            .iter()
-            .flatten()
-            .any(|report| report.bundle == Some(self.bundle.digest))
+        let is_named = |report: &&Report| [report.bundle, report.pushed_over].contains(&Some(self.bundle.digest));
+        reports.iter().flatten().any(is_named)
     }
 
     pub(super) fn restore(&self, current: &Record) -> Record {
@@ -173,11 +177,23 @@ impl Standing {
         self.earlier.first().filter(|earlier| earlier.undone_by.is_some())
     }
 
-    pub(super) fn to_row(&self, is_ahead: bool) -> RowReleases {
+    pub(super) fn to_row(&self, manifest: &Manifest, name: &HostName) -> RowReleases {
+        let restored = self.taken_back.iter().flat_map(|it| it.parts.keys().copied());
+        let previous = self
+            .previous()
+            .filter(|_| self.phase != Phase::Complete && self.undone().is_none());
+        let origin = manifest.origins.get(&previous.map_or(self.release, |it| it.release));
         RowReleases {
             number: self.release,
             is_due: self.phase != Phase::Withheld,
-            is_ahead,
+            is_ahead: manifest.state(name) == State::Ahead,
+            is_halted: self.is_halted,
+            commit: origin.and_then(|origin| Some(origin.commit.as_ref()?.short_id().to_owned())),
+            needs_apply: manifest.staged.get(name).is_some_and(|staged| staged.needs_apply),
+            restored: restored
+                .filter(|id| manifest.tables.is_resource(*id))
+                .take(MAX_RESTORED)
+                .collect(),
             previous: self.previous().map(|previous| previous.release),
             earlier: self
                 .earlier
@@ -203,8 +219,7 @@ impl Standing {
 impl Record {
     /// Remembers that the earlier bundles are gone, which the report after a later push or failure does not tell.
     pub(super) fn note_reports(&mut self, reports: &Reports<'_>) {
-        let is_applied =
-            |report: &Report| report.bundle == Some(self.bundle.digest) && report.progress == Progress::Applied;
+        let is_applied = |report: &Report| report.finished_bundle() == Some(self.bundle.digest);
         if !reports.is_empty() && reports.iter().all(|report| report.is_some_and(is_applied)) {
             self.standing
                 .earlier

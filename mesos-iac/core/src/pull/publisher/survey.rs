@@ -1,7 +1,7 @@
 //! Compiles each host once, and digests the definition as a whole. If nothing has changed, that is the only compilation.
 
 use super::bundles::excerpt;
-use super::{Event, Frontend, Publisher, Refusal, Secrets, abridge_names, timed};
+use super::{Frontend, Publisher, Refusal, Secrets, abridge_names, refuse, timed};
 use crate::collect::CollectTree as _;
 use crate::compile::ChunkCompiler;
 use crate::fleet::{AgentProgram, AgentPrograms};
@@ -182,10 +182,10 @@ impl<F: Frontend> Publisher<'_, F> {
             .filter(|name| !self.reader.settings.pools.contains_key(name))
             .collect();
         if undefined.len() == enrolled.len() && pools.len() == cluster.pools().len() {
-            return Err(Refusal::new(
+            return refuse(
                 "cannot publish: no host or pool of the definition is enrolled",
                 "run `enroll`, or `enroll --pool NAME -o FILE`",
-            ));
+            );
         }
         for (names, text) in [
             (
@@ -195,9 +195,7 @@ impl<F: Frontend> Publisher<'_, F> {
             (pools, "pools get no bundle before `enroll --pool`"),
         ] {
             if !names.is_empty() {
-                self.frontend.notify(Event::Warning {
-                    message: format!("{text}: {}", abridge_names(&names)),
-                });
+                self.warn(format!("{text}: {}", abridge_names(&names)));
             }
         }
         Ok(())

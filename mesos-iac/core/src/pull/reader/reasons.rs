@@ -4,7 +4,9 @@ use crate::fleet::verdict::{HostState, Reason, list_reasons};
 use crate::model::run::turns::Health;
 use crate::model::short_role_name;
 use crate::plan::{Inspection, Planned, PlannedResource};
-use crate::pull::format::{FAILED_PUSH, NO_DRIFT_CHECK, NO_REPAIR, Progress, REFUSED_OBJECT, Report, SILENCE};
+use crate::pull::format::{
+    CRASHED_SERVICE, Digest, FAILED_PUSH, NO_DRIFT_CHECK, NO_REPAIR, Progress, REFUSED_OBJECT, Report, SILENCE,
+};
 
 impl Report {
     /// Returns the reasons other than the plan, the progress and the age.
@@ -28,7 +30,7 @@ impl Report {
         }
         let mut reasons = list_reasons(&inspection);
         if let Some(problem) = &self.problem {
-            let failures = [NO_DRIFT_CHECK, NO_REPAIR, FAILED_PUSH, REFUSED_OBJECT];
+            let failures = [NO_DRIFT_CHECK, NO_REPAIR, FAILED_PUSH, REFUSED_OBJECT, CRASHED_SERVICE];
             // Any write of the head ends its expiry, which `status` shows for all hosts at once.
             let is_expiry = problem.starts_with("invalid head: it has expired");
             reasons.push(
@@ -72,6 +74,14 @@ impl Report {
     pub(crate) fn differing_service(&self) -> Option<&PlannedResource> {
         let mut resources = self.plan.iter().flat_map(|plan| &plan.resources);
         resources.find(|it| it.id.kind.as_str() == "core.service" && matches!(it.planned, Planned::WouldChange(_)))
+    }
+
+    /// Returns the bundle that the host has applied completely, unless it has begun another one.
+    pub(crate) fn finished_bundle(&self) -> Option<Digest> {
+        match self.progress {
+            Progress::Applied => self.bundle,
+            _ => self.pushed_over,
+        }
     }
 
     /// Returns whether the agent reads the fields `reboots` and `catches_up` of its row.

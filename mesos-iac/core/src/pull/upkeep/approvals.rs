@@ -2,11 +2,10 @@
 
 use crate::collect::CollectTree as _;
 use crate::pull::format::{ApprovalRules, ObjectKind, PublicKey, Release, name_id};
-use crate::pull::publisher::abridge_names;
 use crate::pull::reader::Reader;
 use crate::pull::reader::reports::ReadKeys;
 use crate::pull::site::SiteError;
-use crate::words::HostName;
+use crate::words::{HostName, abridge_names};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_APPROVERS: usize = 32;

@@ -213,6 +213,7 @@ pub(super) fn empty_head(reader: &Reader) -> Head {
         release: None,
         pauses: BTreeMap::new(),
         freeze: None,
+        decided: None,
     }
 }
 

@@ -390,6 +390,13 @@ impl<'h> Assessor<'h> {
         if let Some(reason) = self.explain_delay(&report, row, now) {
             result.enter(PullState::Behind, reason, None);
         }
+        if let Some(row) = row.filter(|row| report.bundle == Some(row.bundle))
+            && let Some(releases) = row.releases.as_ref().filter(|releases| releases.is_halted)
+        {
+            let text = format!("the host has release {}, whose rollout was halted", releases.number);
+            let hint = "run `rollback --to` for the host, or promote a corrected release";
+            result.enter(PullState::Failed, text, Some(hint));
+        }
         result.add_progress(report.progress);
         if let Some(pause) = report.pause.filter(|pause| pause.until > now) {
             result.enter(PullState::Paused, describe_pause(&pause), None);

@@ -29,8 +29,8 @@ const OF_CLUSTER: [Gauge<PullStatus>; 5] = [
     ),
     (
         "check_incomplete",
-        "1 if the check failed because the checkout may lack the keys of selected hosts or pools.",
-        |status| Some(status.has_unchecked_rows.into()),
+        "1 if selected hosts or pools were not checked.",
+        |status| Some(status.is_incomplete().into()),
     ),
 ];
 

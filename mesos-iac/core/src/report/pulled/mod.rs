@@ -261,6 +261,11 @@ impl PullStatus {
         self.hosts.push(host);
     }
 
+    /// Returns whether a selected host or pool may have failed unseen.
+    pub(crate) fn is_incomplete(&self) -> bool {
+        self.has_unchecked_rows || !self.unenrolled.is_empty() || !self.undefined.is_empty()
+    }
+
     /// Returns whether the head has expired, the rollout has halted, or a pool exceeds its limit.
     pub(crate) fn has_failure(&self) -> bool {
         let is_halted = self

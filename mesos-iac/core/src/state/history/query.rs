@@ -1,5 +1,6 @@
 //! Questions to the history of a host, and their answers.
 
+use super::RunOrigin;
 use super::record::{HeldSecret, RunRecord};
 use crate::sort::OrderBy as _;
 use crate::words::glob::matches_glob;
@@ -56,10 +57,12 @@ impl RunFilter {
     }
 
     fn matches(&self, record: &RunRecord) -> bool {
-        let origin = &record.origin;
+        (self.includes_idle || !record.is_idle()) && self.matches_origin(&record.origin)
+    }
+
+    pub(crate) fn matches_origin(&self, origin: &RunOrigin) -> bool {
         let user = origin.person.rsplit_once('@').map(|(user, _)| user);
-        (self.includes_idle || !record.is_idle())
-            && (self.since.unwrap_or(0)..=self.until.unwrap_or(u64::MAX)).contains(&origin.time)
+        (self.since.unwrap_or(0)..=self.until.unwrap_or(u64::MAX)).contains(&origin.time)
             && self.run.as_ref().is_none_or(|start| origin.id.starts_with(start))
             && (self.persons.is_empty() || matches_any(&self.persons, user.into_iter().chain([origin.person.as_str()])))
     }

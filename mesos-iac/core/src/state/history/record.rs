@@ -54,6 +54,19 @@ impl RunOrigin {
             release: None,
         }
     }
+
+    /// Returns the entry of the history for a decision that this command makes or ends.
+    #[cfg(feature = "controller")]
+    pub(crate) fn to_decision(&self, text: &str) -> Self {
+        Self {
+            // The head has only room for a short text.
+            note: Some(text.chars().take(500).collect()),
+            // The runs of the command come afterwards, under their own ID.
+            time: self.time.saturating_sub(1),
+            commit: self.commit.clone(),
+            ..Self::new(&self.command, self.person.clone())
+        }
+    }
 }
 
 /// The commit of a definition.
@@ -64,11 +77,21 @@ pub(crate) struct Commit {
     pub(crate) is_dirty: bool,
 }
 
+impl Commit {
+    pub(crate) fn short_id(&self) -> &str {
+        let is_digest = self.id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        self.id.get(..10).filter(|_| is_digest).unwrap_or(&self.id)
+    }
+}
+
 impl fmt::Display for Commit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_digest = self.id.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let id = self.id.get(..10).filter(|_| is_digest).unwrap_or(&self.id);
-        write!(f, "commit {id}{}", if self.is_dirty { " (dirty)" } else { "" })
+        write!(
+            f,
+            "commit {}{}",
+            self.short_id(),
+            if self.is_dirty { " (dirty)" } else { "" }
+        )
     }
 }
 

@@ -120,6 +120,7 @@ mod tests {
             drift_every: "1m".parse().unwrap(),
             repairs_drift: true,
             removed_keys: Vec::new(),
+            given: None,
             approved: None,
         };
         let agents = ["other", std::env::consts::ARCH].map(|arch| JoinAgent {

@@ -17,7 +17,7 @@ use crate::compile::Compiled;
 use crate::fleet::{AgentProgram, AgentPrograms};
 use crate::lint::Findings;
 use crate::model::Cluster;
-use crate::pull::format::{Enrollment, REPORT_INTERVAL};
+use crate::pull::format::{EnrollOptions, Enrollment, REPORT_INTERVAL};
 use crate::pull::site::Site;
 use crate::pull::{client, now, upkeep};
 use crate::words::{HostName, HumanDuration};
@@ -34,15 +34,15 @@ pub(in crate::cli) struct EnrollArguments {
     pub(in crate::cli) hosts: HostArgument,
     #[command(flatten)]
     pub(in crate::cli) selection: Selection,
-    /// Time between two reads of the store, from 1s to 1h [default: 1m; in a lab 5s]
+    /// Time between two reads of the store, from 1s to 1h [default: as before, or 1m; in a lab 5s]
     #[arg(long, value_name = "TIME")]
     every: Option<HumanDuration>,
-    /// Response to changes that were made by hand
-    #[arg(long, value_enum, default_value_t)]
-    drift: Drift,
-    /// Time between two checks for drift
-    #[arg(long, value_name = "TIME", default_value = "30m")]
-    drift_every: HumanDuration,
+    /// Response to changes that were made by hand [default: as before, or repair]
+    #[arg(long, value_enum)]
+    drift: Option<Drift>,
+    /// Time between two checks for drift [default: as before, or 30m]
+    #[arg(long, value_name = "TIME")]
+    drift_every: Option<HumanDuration>,
     /// Stop pulling; the resources stay on the hosts
     #[arg(long, conflicts_with_all = ["every", "drift", "drift_every", "pool", "output"])]
     remove: bool,
@@ -66,9 +66,8 @@ pub(in crate::cli) struct EnrollArguments {
     keys: RareKeyArguments,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Drift {
-    #[default]
     Repair,
     Report,
 }
@@ -103,16 +102,19 @@ pub(in crate::cli) fn enroll(
 }
 
 impl EnrollArguments {
-    fn every(&self) -> HumanDuration {
-        let default = Duration::from_secs(if is_in_lab() { 5 } else { 60 });
-        self.every.unwrap_or(HumanDuration(default))
+    fn options(&self, earlier: EnrollOptions) -> EnrollOptions {
+        EnrollOptions {
+            every: self.every.or(earlier.every),
+            drift_every: self.drift_every.or(earlier.drift_every),
+            repairs_drift: self.drift.map(|drift| drift == Drift::Repair).or(earlier.repairs_drift),
+        }
     }
 
     fn check_times(&self) -> Result<(), CliError> {
-        let message = if !(1..=REPORT_INTERVAL).contains(&self.every().0.as_secs()) {
-            format!("invalid `--every {}`: expected 1s to 1h", self.every())
-        } else if self.drift_every.0.as_secs() == 0 {
-            format!("invalid `--drift-every {}`: expected at least 1s", self.drift_every)
+        let message = if let Some(time) = self.every.filter(|it| !(1..=REPORT_INTERVAL).contains(&it.0.as_secs())) {
+            format!("invalid `--every {time}`: expected 1s to 1h")
+        } else if let Some(time) = self.drift_every.filter(|it| it.0.as_secs() == 0) {
+            format!("invalid `--drift-every {time}`: expected at least 1s")
         } else {
             return Ok(());
         };
@@ -143,6 +145,12 @@ impl EnrollCx<'_> {
             access.reader.keys(),
             head.release.and_then(|release| release.course.approved),
         );
+        let pool = arguments
+            .pool
+            .as_ref()
+            .and_then(|name| access.reader.settings.pools.get(name));
+        let given = arguments.options(pool.and_then(|pool| pool.options).unwrap_or_default());
+        let seconds = |count| HumanDuration(Duration::from_secs(count));
         let enrollment = Enrollment {
             // An agent that would ignore approvals refuses their format.
             format: keys.format,
@@ -152,9 +160,10 @@ impl EnrollCx<'_> {
             keys: keys.clone(),
             floor: head.version,
             pool_key: None,
-            every: arguments.every(),
-            drift_every: arguments.drift_every,
-            repairs_drift: arguments.drift == Drift::Repair,
+            every: given.every.unwrap_or_else(|| seconds(if is_in_lab() { 5 } else { 60 })),
+            drift_every: given.drift_every.unwrap_or_else(|| seconds(30 * 60)),
+            repairs_drift: given.repairs_drift.unwrap_or(true),
+            given: Some(given),
             removed_keys: Vec::new(),
             approved: approved.filter(|it| it.is_approved(keys)).map(|it| it.serial),
         };

@@ -8,6 +8,7 @@ use crate::cli::error::CliError;
 use crate::cli::in_lab::{is_in_lab, join_script_in_lab};
 use crate::compile::ChunkCompiler;
 use crate::model::{Cluster, Host};
+use crate::pull::format::EnrollOptions;
 use crate::pull::publisher::store_agent;
 use crate::pull::site::KeyRole;
 use crate::words::{HostName, fold_names, shell::quote_if_needed, visible};
@@ -53,6 +54,7 @@ pub(super) fn enroll_pool(cx: &EnrollCx<'_>, name: &HostName) -> Result<ExitCode
             record
                 .join_objects
                 .extend(agents.iter().map(|agent| agent.stored.object));
+            record.options = enrollment.given.filter(|given| *given != EnrollOptions::default());
         }
     })?;
     let script = join_script::render(&header, &enrollment, &agents)?;

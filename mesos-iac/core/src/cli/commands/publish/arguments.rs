@@ -38,9 +38,6 @@ pub(in crate::cli) struct PromoteArguments {
     /// Refuse any other release than the one with this number
     #[arg(long, value_name = "NUMBER")]
     pub(super) release: Option<u64>,
-    /// Refuse a halted rollout; for scheduled jobs
-    #[arg(long)]
-    pub(super) unless_halted: bool,
     #[command(flatten)]
     pub(in crate::cli) rollout: RolloutArguments,
 }
@@ -100,8 +97,8 @@ pub(in crate::cli) struct RolloutArguments {
     /// Time in which a host must report its result [default: 5 ticks and about 30m]
     #[arg(long, value_name = "TIME", value_parser = parse_time::<1>, help_heading = HEADING)]
     wave_timeout: Option<HumanDuration>,
-    /// Time for which each wave must stay healthy before the next one opens
-    #[arg(long, value_name = "TIME", value_parser = parse_time::<1>, help_heading = HEADING)]
+    /// Time for which each wave must stay healthy [default: a tick and 10s, for canaries]
+    #[arg(long, value_name = "TIME", value_parser = parse_time::<0>, help_heading = HEADING)]
     soak: Option<HumanDuration>,
     /// Shell command that must succeed after each wave, and every 30s of `--soak`
     #[arg(long, value_name = "COMMAND", value_parser = clap::builder::NonEmptyStringValueParser::new(), help_heading = HEADING)]
@@ -139,7 +136,6 @@ impl RolloutArguments {
             overrides: self.overrides,
             is_plan: self.plan,
             replaces_pushes: release.replace_pushed,
-            keeps_halt: false,
             opens_one_wave: self.no_wait,
             undoes: self.undo.clone(),
             expected_release: None,

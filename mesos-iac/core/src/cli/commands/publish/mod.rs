@@ -21,10 +21,11 @@ use crate::collect::CollectTree as _;
 use crate::compile::Compiled;
 use crate::lint::Findings;
 use crate::model::Cluster;
-use crate::pull::publisher::{Publisher, Request, Stage, Summary, abridge_names, amend_head};
-use crate::pull::reader::Reader;
+use crate::pull::publisher::{Publisher, Request, Stage, Summary};
+use crate::pull::reader::{Reader, amend_head};
 use crate::pull::upkeep::refuse_operator_login;
 use crate::report::history::format_time;
+use crate::words::abridge_names;
 use arguments::{ReleaseArguments, RolloutArguments};
 use frontend::CommandFrontend;
 use outcome::Outcome;
@@ -81,7 +82,6 @@ pub(in crate::cli) fn promote(
     let request = Request {
         expected_release: arguments.release,
         stage: Some(arguments.hosts.map(select).transpose()?.unwrap_or_default()),
-        keeps_halt: arguments.unless_halted,
         ..arguments.rollout.to_request(&ReleaseArguments::default())
     };
     roll_out(

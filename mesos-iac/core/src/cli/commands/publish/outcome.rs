@@ -36,6 +36,7 @@ impl Outcome {
         let stage = request.stage.as_ref().map(|stage| stage.text.as_str());
         let again = match (command, stage) {
             ("publish" | "rollback", None) => format!("run `{command}` again"),
+            _ if summary.halted.is_some() => "run `promote --continue --undo halt`".to_owned(),
             _ => "run `promote --continue`".to_owned(),
         };
         let (mut code, mut result, mut text) = match (&summary.halted, &summary.closed_window) {
@@ -101,6 +102,13 @@ impl Outcome {
         } else if code == exit_code::SUCCESS && summary.unpruned > 0 && !request.is_plan {
             text = format!("{text}; hosts that prune only after their reboot: {}", summary.unpruned);
             (code, result) = (exit_code::INCOMPLETE, "waiting");
+        } else if code == exit_code::SUCCESS && summary.pushed > 0 && !request.is_plan {
+            text = format!(
+                "{text}; hosts that a push holds back: {}\nnext: publish a definition that agrees with the push, or add \
+                 `--replace-pushed`; `status --from store` names the pushes",
+                summary.pushed
+            );
+            (code, result) = (exit_code::INCOMPLETE, "waiting");
         } else if code == exit_code::SUCCESS && held > 0 {
             text = format!("{text}; hosts and pools that wait for `promote`: {held}");
         }
@@ -111,7 +119,7 @@ impl Outcome {
         };
         let exit = match &summary.halted {
             Some(reason) if summary.is_halted_by_operator => Err(CliError::failed(format!("the rollout was {reason}"))
-                .with_hint("`promote --continue` continues it, and `rollback` goes back")),
+                .with_hint("`promote --continue --undo halt` continues it, and `rollback` goes back")),
             Some(reason) => Err(CliError::failed(format!("the rollout has halted: {reason}")).with_hint(format!(
                 "see `status --from store`; {remedy}, and {again}, which starts \
                  with the failed hosts; `--max-failures N` tolerates failed hosts, and `--allow-down N` unavailable ones",

@@ -7,11 +7,10 @@ use crate::cli::store_access::{RareKeyArguments, SHORT_PATIENCE, StoreArguments}
 use crate::collect::CollectTree as _;
 use crate::model::{Cluster, Host};
 use crate::pull::format::PublicKey;
-use crate::pull::publisher::abridge_names;
 use crate::pull::reader::Reader;
 use crate::pull::site::{KeyRole, Site};
 use crate::pull::upkeep::{self, ApprovalRequest};
-use crate::words::HostName;
+use crate::words::{HostName, abridge_names};
 use clap::Args;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

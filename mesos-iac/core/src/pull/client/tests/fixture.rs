@@ -189,6 +189,7 @@ impl FakeHost {
                 drift_every: HumanDuration(Duration::from_secs(DRIFT_SECONDS)),
                 repairs_drift: true,
                 removed_keys: Vec::new(),
+                given: None,
                 approved: None,
             },
             root,
@@ -203,6 +204,7 @@ impl FakeHost {
                 release: None,
                 pauses: BTreeMap::new(),
                 freeze: None,
+                decided: None,
             },
             header: BundleHeader {
                 format: FORMAT,

@@ -11,11 +11,9 @@ use crate::pull::format::{
     Bundle, Bytes, Digest, Enrolled, HostKeys, Index, ObjectKind, Pause, PrivateKey, Progress, Push, Release, Report,
     Row, mask_name, names,
 };
-use crate::pull::publisher::{
-    Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, amend_head, driver::condense,
-};
+use crate::pull::publisher::{Event, Frontend, PlannedHost, Publisher, Request, Secrets, Summary, driver::condense};
 use crate::pull::reader::{
-    CONTENTS, Reader,
+    CONTENTS, Reader, amend_head,
     reports::{ReadKeys, Reporter},
 };
 use crate::pull::site::{Addresses, KeyRole, Site, Sources};

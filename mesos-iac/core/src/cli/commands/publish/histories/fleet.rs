@@ -14,8 +14,8 @@ use crate::pull::format::{
     Schedule, Version, names, resource_mark,
 };
 use crate::pull::now;
-use crate::pull::publisher::{Event, Frontend, PlannedHost, Publisher, Request, Summary, amend_head};
-use crate::pull::reader::{Reader, reports::ReadKeys, scope::Scope};
+use crate::pull::publisher::{Event, Frontend, PlannedHost, Publisher, Request, Summary};
+use crate::pull::reader::{Reader, amend_head, reports::ReadKeys, scope::Scope};
 use crate::pull::site::{Addresses, KeyRole, Site, Sources};
 use crate::pull::store::{Address, Store as _, StoreOptions};
 use crate::pull::upkeep::{ApprovalRequest, InitRequest, init, prepare_approval_rules, set_approval_rules};

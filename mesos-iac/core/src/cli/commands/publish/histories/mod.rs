@@ -247,14 +247,21 @@ impl History<'_> {
     }
 
     fn continue_rollout(&mut self, overrides: bool) -> Verdict {
-        let summary = self.run(
-            "promote",
-            &Checkout::default(),
-            Request {
-                overrides,
-                ..select(&[])
-            },
-        );
+        let mut request = Request {
+            overrides,
+            ..select(&[])
+        };
+        if self.model.is_halted_by_person || self.model.has_failed {
+            let job = self.run("promote", &Checkout::default(), request.clone());
+            require(
+                job.as_ref().is_err_and(|error| error.contains("--undo")),
+                "a decision stands",
+                &job,
+            )?;
+            request.undoes = vec![Decision::Halt];
+        }
+
+        let summary = self.run("promote", &Checkout::default(), request);
         let summary = summary.map_err(|error| ("a rollout can continue", error))?;
         if !summary.has_started {
             return Ok(());
