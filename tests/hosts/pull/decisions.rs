@@ -238,7 +238,8 @@ fn crashing_service_halts_at_the_canary(site: &mut Site<'_>) {
 
     site.state.definition = working;
     site.raise(site.nodes);
-    site.run("publish", 0).assert_output_contains("soak");
+    site.run("publish", 0)
+        .assert_output_contains("wave 1 must stay healthy");
     site.assert_released(site.nodes);
 }
 
@@ -285,7 +286,9 @@ fn renamed_host_shows_its_problem(site: &mut Site<'_>) {
     std::fs::write(&inputs, addresses.replace(STAGING, "node-09") + &others).unwrap();
     site.set_release(&["node-09"], "1");
     let ran = site
-        .start(&format!("apply --limit=node-09 --renamed-from={STAGING}"))
+        .start(&format!(
+            "apply --limit=node-09 --allow-down=2 --renamed-from={STAGING}"
+        ))
         .wait();
     std::fs::write(&inputs, addresses).unwrap();
     ran.expect(0);

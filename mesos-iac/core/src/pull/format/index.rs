@@ -74,6 +74,7 @@ pub(crate) struct Row {
 
 /// The numbers of the releases of a host, in which 0 is an unknown one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the stored flags are independent")]
 pub(crate) struct RowReleases {
     /// The release of the bundle in the row.
     pub(crate) number: u64,
