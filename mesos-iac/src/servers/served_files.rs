@@ -11,7 +11,7 @@ use super::nginx_syntax::Statement;
 /// part of an `alias`. A map keeps the captures of a location unless it matches, which an `if` does not.
 pub(super) const MAPS: [&str; 2] = [
     r#"map $site_part$uri/ $site_hidden { volatile; ~/\.(?!well-known/) /dev/null; "~*(?s)^/.*\.(?:php\d?|phtml)(?:[~/]|\.(?:bak|dist|old|orig|save)/)" /dev/null; }"#,
-    r#"map $uri $site_script { volatile; ~/\.(?!well-known/) /dev/null/hidden; ~^(?<site_name>.+?\.php)(?:/|$) $site_name; }"#,
+    r"map $uri $site_script { volatile; ~/\.(?!well-known/) /dev/null/hidden; ~^(?<site_name>.+?\.php)(?:/|$) $site_name; }",
 ];
 
 /// The parameters for a pool. A block with a parameter of its own inherits none.
